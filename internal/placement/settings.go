@@ -197,8 +197,8 @@ var SettingTable = []Setting{{
 	},
 }, {
 	Name: "multi-key-commands", Default: "atomic",
-	Usage: "per-shard: each shard executes MSET, DEL, UNLINK, MGET, EXISTS and TOUCH for its own keys, which is " +
-		"faster but not atomic",
+	Usage: "per-shard: each shard executes MSET, DEL, UNLINK, MGET, EXISTS and TOUCH for its own keys, and " +
+		"blocking pops check their keys one by one, which is faster but not atomic",
 	value: &typed[SetMultiKeyCommands, MultiKeyCommands]{
 		field:  func(s *Settings) *MultiKeyCommands { return &s.MultiKeyCommands },
 		syntax: oneOf(MultiKeyAtomic, MultiKeyPerShard),

@@ -31,4 +31,6 @@ const (
 	PinnedLeaders katakv.FeatureLevel = 17
 	// SnapshotReads lets a listing pin the states of several shards, and read them as one snapshot.
 	SnapshotReads katakv.FeatureLevel = 17
+	// WaitTickets lets a node hold the places of its blocked clients at the leaders of their keys.
+	WaitTickets katakv.FeatureLevel = 17
 )

@@ -43,7 +43,7 @@ func (w *waiter) requestConfirmations() []*confirmation {
 			if p.watch != nil { // other consumers of a group may have read further than this one
 				after = p.watch.after
 			}
-			p.confirmation = h.startConfirmation(p.peek(after), now)
+			p.confirmation = h.startConfirmation(h.peek(&p.source, after), now)
 		}
 		confirmations[i] = p.confirmation
 	}
@@ -66,7 +66,7 @@ func (h *Hub) startConfirmation(read command.Operation, now time.Duration) *conf
 	return c
 }
 
-// record stores the result of the read that [source.peek] has made.
+// record stores the result of the read that [Hub.peek] has made.
 func (c *confirmation) record(reply *command.Reply) {
 	switch {
 	case reply.WrongType(): // as in Redis, a client that is already blocked ignores a value of another type
@@ -81,16 +81,12 @@ func (c *confirmation) record(reply *command.Reply) {
 
 // peek returns a read that does not block: of the length of a list or sorted set, or of a stream's first entry after
 // an id.
-func (s *source) peek(after string) (op command.Operation) {
+func (h *Hub) peek(s *source, after string) command.Operation {
 	key := []byte(s.key)
-	switch s.of {
-	case command.TypeStream:
-		op = command.New("xread", []byte("COUNT"), []byte("1"), []byte("STREAMS"), key, []byte(after))
-	case command.TypeList:
-		op = command.New("llen", key)
-	default:
-		op = command.New("zcard", key)
+	if s.of != command.TypeStream {
+		return h.countElements(s.db, key, s.of)
 	}
+	op := command.New("xread", []byte("COUNT"), []byte("1"), []byte("STREAMS"), key, []byte(after))
 	op.DB = s.db
 	return op
 }

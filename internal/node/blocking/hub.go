@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/datatype/stream"
@@ -56,10 +57,11 @@ type Hub struct {
 func New(ctx context.Context, config Config) *Hub {
 	h := &Hub{config: config, ctx: ctx, lastIDs: sharedReads{newest: make(map[string]*round)}}
 	h.mu.queues = newQueues(h.startWatch)
+	h.mu.tickets = clock.Wall().UnixMicro() // above those of the node's previous start
 	return h
 }
 
-// Handles reports whether a batch must be executed by [Hub.Run], because no single shard can serve it. That is so for
+// Handles reports whether a batch must be executed by [Hub.Run], because it may need several shards. That is so for
 // one command outside a transaction whose keys are in several slots, if it is a blocking command, or a stream read on a
 // port that forwards requests.
 func Handles(batch *router.Batch) bool {
@@ -70,15 +72,40 @@ func Handles(batch *router.Batch) bool {
 	return (op.Wait != nil || op.Spec.StreamsAt > 0 && batch.Mode == router.Forward) && !op.OneSlot()
 }
 
-// Run executes a blocking command or stream read whose keys are in several slots, and fills in its reply. A stream read
-// without BLOCK needs one attempt. Other commands alternate between non-blocking attempts and waiting in the hub's
-// queues. When ctx ends, a blocked command is answered as if it had timed out. An attempt in progress is completed
-// first.
+// Run executes a blocking command or stream read whose keys are in several slots, and fills in its reply. If one shard
+// has all keys, its leader executes the command as it does one on a single slot. When ctx ends, a blocked command is
+// answered as if it had timed out. An attempt in progress is completed first.
 func (h *Hub) Run(ctx context.Context, batch router.Batch) {
+	call, topology := &batch.Calls[0], h.config.Topology()
+	if topology.Map == nil || topology.InOneShard(&call.Operation) {
+		began := clock.Monotonic()
+		call.Operation.AnySlot = true
+		h.config.Execute(ctx, batch)
+		call.Operation.AnySlot = false
+		if !call.Reply.LacksSlots() {
+			return
+		}
+		shortenTimeout(&call.Operation, clock.Monotonic()-began) // the shard was split
+	}
+	h.runAcrossShards(ctx, &batch)
+}
+
+// shortenTimeout deducts from the timeout of a blocking command the time for which it has waited already.
+func shortenTimeout(op *command.Operation, waited time.Duration) {
+	if op.Wait != nil && op.Wait.Timeout > 0 {
+		op.Wait = new(*op.Wait)
+		op.Wait.Timeout = max(op.Wait.Timeout-waited, time.Millisecond)
+	}
+}
+
+// runAcrossShards is [Hub.Run] for keys in several shards. A stream read without BLOCK needs one attempt. Other
+// commands alternate between non-blocking attempts and waiting in the hub's queues.
+func (h *Hub) runAcrossShards(ctx context.Context, batch *router.Batch) {
 	op := &batch.Calls[0].Operation
-	w := waiter{attempter: &pop{h.config.Execute, batch}, hub: h, batch: &batch, woken: make(chan struct{}, 1)}
+	w := &waiter{hub: h, batch: batch, woken: make(chan struct{}, 1)}
+	w.attempter = pop{w}
 	if op.Spec.StreamsAt > 0 {
-		s := &streamRead{h.config.Execute, batch, stream.SpreadStreams(op), &h.lastIDs}
+		s := &streamRead{h, batch, stream.SpreadStreams(op)}
 		if !op.Writes() && !s.learnLastIDs(ctx) { // $ must be resolved first: an XREAD's queue depends on its id
 			return
 		}
@@ -96,29 +123,43 @@ func (h *Hub) readOnly() bool {
 	return m != nil && m.Settings.Closed()
 }
 
+// popsPerShard reports whether the cluster has chosen fast multi-key commands over atomic ones.
+func (h *Hub) popsPerShard() bool {
+	m := h.config.Topology().Map
+	return m != nil && m.Settings.MultiKeyCommands == placement.MultiKeyPerShard
+}
+
 // startWatch starts the watch that all clients blocked on one key share: a read that blocks at the shard's leader until
 // the key has elements. It runs on a new goroutine, because the caller holds h.mu. The outcome goes to
 // [queues.watchEnded], which wakes clients. stop cancels the read.
 func (h *Hub) startWatch(w *watch) (stop func()) {
+	onlyReleases := w.ticket != nil && len(w.listed) == 0
+	if onlyReleases && !h.hasTickets() {
+		return func() {}
+	}
 	ctx, stop := context.WithCancel(h.ctx)
 	h.config.Go(func() {
 		defer stop()
-		calls := []router.Call{{Operation: w.operation()}}
+		calls := []router.Call{{Operation: h.watchOperation(w)}}
 		h.config.Execute(ctx, router.Batch{Mode: router.Forward, Calls: calls})
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		h.mu.watchEnded(w, calls[0].Reply.Kind != command.ReplyError && !calls[0].Reply.NoElements())
+		h.mu.watchEnded(w, &calls[0].Reply)
 	})
 	return stop
 }
 
-// operation returns the internal blocking read that a watch sends to the shard's leader. It takes no element, and
-// returns once the list or sorted set is non-empty, or the stream has entries after w.after.
-func (w *watch) operation() (op command.Operation) {
+// watchOperation returns the internal blocking read that a watch sends to the shard's leader. It takes no element, and
+// returns once the list or sorted set has elements for the watch's clients, or the stream has entries after w.after.
+func (h *Hub) watchOperation(w *watch) (op command.Operation) {
 	s := &w.queue.source
-	if s.of == command.TypeStream {
+	switch {
+	case s.of == command.TypeStream:
 		op = stream.AwaitEntries([]byte(s.key), []byte(w.after))
-	} else {
+	case h.hasTickets():
+		w.ticket.Node = h.config.Topology().Self
+		op = internode.AwaitTurn([]byte(s.key), s.of, w.ticket)
+	default: // its reply is a turn for one client, whoever waits at other nodes
 		op = internode.AwaitElements([]byte(s.key), s.of, 0)
 	}
 	op.DB = s.db

@@ -50,8 +50,13 @@ type cluster struct {
 
 func inCluster(t *testing.T, test func(*testing.T, *cluster)) {
 	synctest.Test(t, func(t *testing.T) {
-		all := slot.All
-		m := &placement.Map{FeatureLevel: katakv.MaxFeatureLevel, Shards: []placement.Shard{{}, {ID: 1, Slots: &all}}}
+		m := &placement.Map{FeatureLevel: katakv.MaxFeatureLevel, Shards: []placement.Shard{{}}}
+		first := katakv.Slot(0)
+		for i, last := range []katakv.Slot{3500, 5000, 9000, 13000, 15400, 15600, slot.All.Last} { // b s c d e a t
+			slots := slot.Range{First: first, Last: last}
+			m.Shards = append(m.Shards, placement.Shard{ID: katakv.ShardID(i + 1), Slots: &slots})
+			first = last + 1
+		}
 		c := &cluster{
 			t: t, store: kvtest.New(t, m.Shards), written: make(chan struct{}), replies: make(chan command.Reply, 1000),
 			topology: router.NewTopology(1, m, func(katakv.ShardID) katakv.NodeID { return 1 }),
@@ -342,7 +347,7 @@ func TestSkippedAttemptsAreNotStale(t *testing.T) {
 		c.block(20, "blpop a b c d 0")
 		c.writeUnnoticed("rpush d low")
 		c.writeUnnoticed("rpush b high")
-		for _, tt := range [][2]string{{"0.001", "b high"}, {"0", "d low"}, {"0.001", "nil"}} {
+		for _, tt := range [][2]string{{"0.001", "b high"}, {"1", "d low"}, {"0.001", "nil"}} {
 			if got := show(c.run(t.Context(), "blpop a b c d "+tt[0])); got != tt[1] {
 				t.Errorf("got %s, want %s", got, tt[1])
 			}
@@ -353,6 +358,37 @@ func TestSkippedAttemptsAreNotStale(t *testing.T) {
 		c.write("rpush c job") // those that blocked earlier ignore the string
 		c.want(time.Second, 1, "c job")
 	})
+}
+
+// TestPopTakesFromTheFirstKey fills the keys, the last one first, at each step of an attempt.
+func TestPopTakesFromTheFirstKey(t *testing.T) {
+	for step := range time.Duration(16) {
+		inCluster(t, func(_ *testing.T, c *cluster) {
+			go func() { c.replies <- c.run(c.t.Context(), "blpop a b c 0") }()
+			elapse(step*roundTrip/4 + 1)
+			c.writeUnnoticed("rpush c low")
+			c.writeUnnoticed("rpush b default")
+			c.write("rpush a critical")
+			c.want(20*roundTrip, 1, "critical")
+		})
+	}
+}
+
+func TestBacklogIsDrainedByPriority(t *testing.T) {
+	for _, mode := range []placement.MultiKeyCommands{placement.MultiKeyAtomic, placement.MultiKeyPerShard} {
+		inCluster(t, func(t *testing.T, c *cluster) {
+			c.topology.Map.Settings.MultiKeyCommands = mode
+			c.write("rpush c" + strings.Repeat(" low", 100))
+			for _, want := range []string{"c low", "b default", "a critical", "c low"} {
+				if want != "c low" {
+					c.write("rpush " + want)
+				}
+				if got := show(c.run(t.Context(), "blpop a b c 0")); got != want {
+					t.Errorf("%v: got %s, want %s", mode, got, want)
+				}
+			}
+		})
+	}
 }
 
 // TestNoElementIsStranded mixes overlapping keys, timeouts and cancellations. Each element must arrive once.

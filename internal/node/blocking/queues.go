@@ -49,8 +49,12 @@ type queue struct {
 	consumers consumers
 	// permits is the semaphore of [waiter.acquirePermit].
 	permits chan struct{}
-	// relayed is set once a woken client has left since the last empty attempt.
+	// relayed is set once a woken reader of a stream has left since the last empty attempt.
 	relayed bool
+	// turn is the arrival up to which clients may pop, or zero. It lasts until the sweep turnEnds at most.
+	turn, turnEnds uint64
+	// spare is how many further pops need no turn, because the key has more elements than blocked clients.
+	spare int64
 	// unused is set by a sweep that finds no client. The queue lasts until the next one, since workers return at once.
 	unused bool
 	// covered is the last sweep that woke one of the clients.
@@ -61,7 +65,10 @@ type queue struct {
 type watch struct {
 	queue *queue
 	after string // for a stream: the id after which it waits for entries
-	stop  func()
+	// ticket is set for a list or sorted set. listed has the arrival of each client in it.
+	ticket *command.Ticket
+	listed []uint64
+	stop   func()
 }
 
 // check is an attempt that found all its sources empty with strong reads.
@@ -75,12 +82,15 @@ type check struct {
 type client struct {
 	places   []place
 	arrival  uint64
+	since    int64 // the time of arrival, in milliseconds since 1970
 	consumer string
 	wake     func()
 	// woken is set from a wake-up until the client sleeps again. Others rely on its attempt meanwhile.
 	asleep, woken bool
 	// skipped is set while the client has completed no attempt of its own.
 	skipped bool
+	// stuck is set while the client is in an attempt that has outlasted its turn.
+	stuck bool
 }
 
 // place is a client's position in a queue.
@@ -118,6 +128,15 @@ func (c *client) rouse() bool {
 	return true
 }
 
+// each iterates over the clients in order of arrival.
+func (q *queue) each(yield func(*client) bool) {
+	for e := q.clients.Front(); e != nil; e = e.Next() {
+		if !yield(e.Value.(*client)) {
+			return
+		}
+	}
+}
+
 // rouse wakes the n sleeping clients that have waited longest, and returns the last of them, or nil.
 func (q *queue) rouse(n int) (last *client) {
 	for e := q.clients.Front(); e != nil && n > 0; e = e.Next() {
@@ -139,6 +158,8 @@ type queues struct {
 	// skippers includes every sleeping client that is unchecked.
 	skippers         []*client
 	arrivals, sweeps uint64
+	// tickets is the number of the last ticket, and lastSince the since of the last client.
+	tickets, lastSince int64
 }
 
 func newQueues(startWatch func(*watch) (stop func())) *queues {
@@ -149,9 +170,12 @@ func newQueues(startWatch func(*watch) (stop func())) *queues {
 // client is asleep, it must make a non-blocking attempt. With maySkip it starts asleep if every queue has a running
 // watch and at least minWaitersToSkip clients, which spares the shards an attempt for each idle worker. A group's
 // consumer must also have reset its idle time recently.
-func (qs *queues) join(sources []source, consumer string, maySkip bool, wake func()) *client {
+func (qs *queues) join(sources []source, now int64, consumer string, maySkip bool, wake func()) *client {
 	qs.arrivals++
-	c := &client{places: make([]place, len(sources)), arrival: qs.arrivals, consumer: consumer, wake: wake}
+	qs.lastSince = max(qs.lastSince, now) // the wall clock may go back
+	c := &client{
+		places: make([]place, len(sources)), arrival: qs.arrivals, since: qs.lastSince, consumer: consumer, wake: wake,
+	}
 	for i, s := range sources {
 		q := qs.bySource[s]
 		if q == nil {
@@ -159,7 +183,7 @@ func (qs *queues) join(sources []source, consumer string, maySkip bool, wake fun
 			// Sweeps visit the unsettled queues, which include all that have no watch.
 			qs.bySource[s], qs.unsettled[q] = q, struct{}{}
 		}
-		maySkip = maySkip && q.watch != nil && q.clients.Len() >= minWaitersToSkip &&
+		maySkip = maySkip && q.watch != nil && q.spare <= 0 && q.clients.Len() >= minWaitersToSkip &&
 			(!s.inGroup() || q.consumers.fresh(consumer, qs.sweeps))
 		c.places[i], q.unused = place{q, q.clients.PushBack(c)}, false
 	}
@@ -176,10 +200,14 @@ func (qs *queues) join(sources []source, consumer string, maySkip bool, wake fun
 //
 // Elements may have arrived since the attempt. No wake-up is lost, because a new watch then fires at once.
 func (qs *queues) sleep(c *client, after func(i int) string, checked *check) {
-	c.asleep, c.woken, c.skipped = true, false, false
+	c.asleep, c.woken, c.skipped, c.stuck = true, false, false, false
 	for i, p := range c.places {
 		if checked != nil && (p.checked == nil || p.checked.arrivals < checked.arrivals) {
 			p.checked = checked
+		}
+		if p.takesTurns() {
+			qs.renewTicket(p.queue)
+			continue
 		}
 		if p.inGroup() {
 			p.consumers.written(c, uint64(p.clients.Len()), qs.sweeps)
@@ -203,17 +231,24 @@ func (qs *queues) sleep(c *client, after func(i int) string, checked *check) {
 
 // needsAttempt reports whether a source may have elements that no watch will announce.
 func (qs *queues) needsAttempt(q *queue) bool {
-	return q.watch == nil || q.of == command.TypeStream && qs.sweeps >= q.pollAt
+	return q.watch == nil && q.turn == 0 || q.of == command.TypeStream && qs.sweeps >= q.pollAt
 }
 
-// leave removes a client whose blocking command has ended from its queues. A watch wakes only one consumer, so a client
-// that was woken passes the wake-up on to the next. failed says that the client's attempt has returned an error.
+// leave removes a client whose blocking command has ended from its queues. That may end a turn. The watch of a stream
+// wakes only one consumer, so a client that was woken passes the wake-up on to the next. failed says that the client's
+// attempt has returned an error.
 func (qs *queues) leave(c *client, failed bool) {
 	c.asleep = false
 	for _, p := range c.places {
 		if p.clients.Remove(p.element); p.clients.Len() == 0 {
 			// Sweeps visit the unsettled queues, and remove this one if it stays empty.
 			qs.unsettled[p.queue] = struct{}{}
+		}
+		if p.takesTurns() {
+			if c.woken || p.turn != 0 {
+				qs.renewTicket(p.queue)
+			}
+			continue
 		}
 		if c.woken && qs.needsAttempt(p.queue) {
 			// More elements may be left. From the second one on, wake-ups double, so that a burst of n elements is
@@ -233,16 +268,19 @@ func (qs *queues) leave(c *client, failed bool) {
 	}
 }
 
-// watchEnded handles the end of a watch, the blocking read that the clients of one key share. fired says that the key
-// has elements. It then wakes the longest-waiting client if the commands consume elements, and all clients if they only
-// read. After an error only the next sweep wakes a client, to pace the retries.
-func (qs *queues) watchEnded(w *watch, fired bool) {
+// watchEnded handles the end of a watch, the blocking read that the clients of one key share. If the key has elements,
+// it wakes the clients whose turn it is, the longest-waiting consumer of a group, or all clients if they only read.
+// After an error only the next sweep wakes a client, to pace the retries.
+func (qs *queues) watchEnded(w *watch, reply *command.Reply) {
 	q := w.queue
 	if q.watch != w {
 		return // it was stopped
 	}
 	q.watch, qs.unsettled[q] = nil, struct{}{}
+	fired := reply.Kind != command.ReplyError && !reply.NoElements()
 	switch {
+	case fired && q.takesTurns():
+		qs.beginTurn(w, max(int(reply.Int), 1))
 	case fired && q.takes:
 		q.rouse(1)
 	case fired:
@@ -275,6 +313,8 @@ func (qs *queues) sweep() {
 			q.unused = true
 		case q.watch != nil && q.of != command.TypeStream:
 			delete(qs.unsettled, q)
+		case q.turn != 0 && qs.sweeps >= q.turnEnds:
+			qs.abandonTurn(q)
 		case qs.needsAttempt(q) && q.covered != qs.sweeps:
 			if c := q.rouse(1); c != nil {
 				qs.cover(c)

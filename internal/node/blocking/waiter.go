@@ -38,8 +38,10 @@ type waiter struct {
 	// consumer and permits are set for XREADGROUP. permits is a semaphore with a token for each attempt in progress.
 	consumer string
 	permits  chan struct{}
-	// blocked is set once an attempt has found nothing.
-	blocked bool
+	// blocked is set once an attempt has found nothing, and foundEmpty once such an attempt was conclusive.
+	blocked, foundEmpty bool
+	// timedOut is set for the last attempt, which waits for no turn.
+	timedOut bool
 }
 
 // run executes a blocking command on several slots. It alternates between non-blocking attempts and sleeping in the
@@ -81,8 +83,12 @@ func (w *waiter) run(ctx context.Context) {
 // timeOut ends a command whose timeout has passed. The reply stays nil only if the keys were found empty since the
 // client arrived, and their leaders confirm that they still are.
 func (w *waiter) timeOut(ctx context.Context) {
-	checked := w.adoptChecks()
-	if !checked { // the client has skipped its attempt, and no other client's replaces it
+	w.timedOut = true
+	checked := w.foundEmpty
+	if !w.blocked { // the client has skipped its attempt
+		checked = w.adoptChecks()
+	}
+	if !checked {
 		w.try(ctx)
 		return
 	}
@@ -151,7 +157,7 @@ func (w *waiter) join() (asleep bool) {
 	if !h.mu.sweeping {
 		h.mu.sweeping = h.config.Go(h.sweep)
 	}
-	w.client = h.mu.join(sources, w.consumer, maySkip, w.wake)
+	w.client = h.mu.join(sources, clock.Wall().UnixMilli(), w.consumer, maySkip, w.wake)
 	// XREADGROUP writes to each of its streams even if it finds nothing. The consumers in the queue of the first key
 	// share a semaphore that limits their concurrent attempts; see maxGroupReads.
 	if first := w.client.places[0]; first.inGroup() {
@@ -222,7 +228,7 @@ func (w *waiter) try(ctx context.Context) (final bool) {
 	if conclusive {
 		checked = &check{arrivals, call.ServedByShard}
 	}
-	w.blocked = true
+	w.blocked, w.foundEmpty = true, w.foundEmpty || conclusive
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	defer panics.Fatal()
@@ -230,8 +236,8 @@ func (w *waiter) try(ctx context.Context) (final bool) {
 	return false
 }
 
-// adoptChecks is called when a blocking command times out. It reports whether all its keys were found empty since it
-// began, by itself or by other clients, so that a nil reply is not stale. The positions of the other clients' reads are
+// adoptChecks is called when a blocking command times out that has made no attempt. It reports whether other clients
+// have found all its keys empty since it began, so that a nil reply is not stale. The positions of their reads are
 // added to this client's session, so that its later reads are monotonic.
 func (w *waiter) adoptChecks() bool {
 	defer panics.Fatal()

@@ -146,7 +146,9 @@ func (r *LocalRead) End(self katakv.NodeID, leases ReadLeases) bool {
 	}
 	for i := range r.replies {
 		// A blocking read that has found nothing must wait in the leader's core, which only the router can arrange.
-		waits := r.batch.Calls[i].Operation.Wait != nil && r.replies[i].NoElements()
+		// Only the core can answer one with a ticket.
+		wait := r.batch.Calls[i].Operation.Wait
+		waits := wait != nil && (r.replies[i].NoElements() || wait.Ticket != nil)
 		if waits || ledElsewhere(&r.replies[i]) || kv.NeedsWarmUp(&r.replies[i]) {
 			return false
 		}

@@ -63,7 +63,7 @@ func (w *writePath) refuse(req *Request, err *katakv.Error) {
 
 // hasWork reports whether propose would do something.
 func (w *writePath) hasWork() bool {
-	return w.hasAdmitted() && !w.raft.refusing && w.mayEvaluate() || w.deletionDue() || w.claimsDue() || w.stepDue()
+	return w.hasAdmitted() && !w.raft.refusing && w.mayEvaluate() || w.deletionDue() || w.servingDue() || w.stepDue()
 }
 
 // mayEvaluate reports whether this leader may evaluate writes now: the engine holds everything that earlier leaders may
@@ -128,7 +128,7 @@ func (w *writePath) endEvaluating() {
 // of expired keys, and claims of idle stream entries.
 func (w *writePath) propose() error {
 	w.proposeStep()
-	p, due := &w.proposals, w.deletionDue() || w.claimsDue()
+	p, due := &w.proposals, w.deletionDue() || w.servingDue()
 	if len(p.queue) == 0 && !due || !w.mayEvaluate() {
 		return nil
 	}
@@ -228,6 +228,11 @@ func (w *writePath) evaluate(index katakv.Index) (requests []evaluated, taken in
 			max(size, e.Bytes())+req.Bytes() > maxEntryBytes) {
 			break
 		}
+		if w.yieldsToTicket(req) {
+			taken++
+			w.blocked.tried = append(w.blocked.tried, req)
+			continue
+		}
 		result, err := e.Execute(req.Operations, w.optionsFor(req))
 		if err != nil {
 			return nil, 0, nil, err
@@ -256,6 +261,10 @@ func (w *writePath) evaluate(index katakv.Index) (requests []evaluated, taken in
 		}
 	}
 	if requests, err = w.serveClaims(requests); err != nil {
+		return nil, 0, nil, err
+	}
+	requests, err = w.serveReopened(requests, index)
+	if err != nil {
 		return nil, 0, nil, err
 	}
 	if e.Bytes() >= largeEntryBytes {

@@ -73,8 +73,9 @@ func (w *writePath) settleBlocked() {
 	for _, req := range takeAll(&b.cold) {
 		w.warmUps = append(w.warmUps, newWarmUp(req, w.evaluator.WarmUp(req.Operations)))
 	}
-	if releases := w.evaluator.Releases(); releases != b.releases {
-		b.releases = releases
+	// Blocking pops that have yielded to a ticket wait here too, until their key is reopened.
+	if releases := w.evaluator.Releases(); releases != b.releases || len(w.waits.reopened) > 0 {
+		b.releases, w.waits.reopened = releases, nil
 		w.unblock()
 	}
 }

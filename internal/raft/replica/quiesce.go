@@ -42,7 +42,8 @@ func (r *Replica) Quiesced() bool { return r.raft.leads && r.quiescence.asleep }
 // for a follower whose lease grant to the leader's node stops its election timer, if neither has anything pending.
 func (r *Replica) Idle() bool {
 	if r.raft.leads {
-		return r.quiescence.asleep && r.writes.waits.left == 0 && !r.mustStayAwake()
+		nobodyWaits := r.writes.waits.left == 0 && len(r.writes.waits.lines) == 0
+		return r.quiescence.asleep && nobodyWaits && !r.mustStayAwake()
 	}
 	return r.Election.boundByGrant() && r.Election.revoking == 0 && len(r.committed.messages) == 0 &&
 		!r.reads.pending.busy()

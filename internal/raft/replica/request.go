@@ -64,6 +64,8 @@ type Request struct {
 	cancelled bool
 	// wait is the request's last wait for elements, by which Cancel finds it; nil if it has not waited.
 	wait *wait
+	// blockedAt is when a blocking command was first evaluated, in milliseconds since 1970, as in tickets.
+	blockedAt int64
 	// Caller belongs to the submitter. The completion returns it unchanged.
 	Caller any
 }

@@ -43,11 +43,16 @@ type waits struct {
 	// evaluation serves them.
 	claiming  []*waitQueue
 	claimsDue bool
+	// lines has the tickets of other clients, which wait at their nodes; see waiting_turns.go. reopened are the keys
+	// whose tickets may no longer hold others back.
+	lines    map[lineKey]*line
+	reopened map[lineKey]struct{}
 }
 
 // waitQueue holds the waits for one key that compete for the same elements: once one of them finds nothing, those
 // behind it find nothing either. Reads do not compete, and have a queue of their own.
 type waitQueue struct {
+	key   string
 	of    command.Type
 	takes bool
 	group string
@@ -99,6 +104,9 @@ func (w *waits) add(req *Request) *wait {
 		l.waits = append(l.waits, next)
 	}
 	w.change(next, wait{Request: req})
+	if op.Wait.Ticket != nil {
+		w.keepTicket(next)
+	}
 	return next
 }
 
@@ -112,7 +120,7 @@ func (w *waits) waitQueue(key string, d *command.Wait) *waitQueue {
 			return l
 		}
 	}
-	l := &waitQueue{of: d.Type, takes: d.Takes, group: d.Group, claims: d.Claims, minIdle: d.MinIdle}
+	l := &waitQueue{key: key, of: d.Type, takes: d.Takes, group: d.Group, claims: d.Claims, minIdle: d.MinIdle}
 	if l.claims {
 		w.claiming = append(w.claiming, l)
 	}
@@ -251,6 +259,9 @@ func (w *writePath) mayWait(req *Request, result *kv.Result) bool {
 		return false
 	}
 	op, replies := &req.Operations[0], result.Replies
+	if op.Wait.Ticket != nil {
+		replies[0] = w.takeTurn(req, &replies[0])
+	}
 	// An empty reply that was stored for this request id is final: the request has already timed out.
 	nothing := len(replies) == 1 && replies[0].NoElements() && !result.Recalled
 	if !nothing || w.timedOut(req) {
@@ -312,6 +323,9 @@ func (w *writePath) serveWaiting(requests []evaluated, index katakv.Index) ([]ev
 	changed := w.evaluator.Changed()
 	for len(changed) > 0 {
 		now := changed[0]
+		if l := w.waits.lines[lineKey{now.Key, now.Type}]; l != nil {
+			l.filled = true
+		}
 		for _, l := range w.waits.byKey[now.Key] {
 			var err error
 			switch {
@@ -332,9 +346,10 @@ func (w *writePath) serveWaiting(requests []evaluated, index katakv.Index) ([]ev
 	return requests, nil
 }
 
-// claimsDue reports whether an evaluation is needed for the requests that wait for idle entries.
-func (w *writePath) claimsDue() bool {
-	return w.waits.claimsDue && w.waits.left > 0 && !w.raft.refusing && w.mayEvaluate()
+// servingDue reports whether an evaluation is needed for the requests that wait for idle entries, or behind tickets.
+func (w *writePath) servingDue() bool {
+	due := w.waits.claimsDue && w.waits.left > 0 || len(w.waits.reopened) > 0
+	return due && !w.raft.refusing && w.mayEvaluate()
 }
 
 // serveClaims serves the blocked stream consumers that claim pending entries once those have been idle long enough, and
@@ -354,7 +369,8 @@ func (w *writePath) serveClaims(requests []evaluated) (_ []evaluated, err error)
 }
 
 // serve executes the commands of the clients that are blocked in one queue, oldest first, and appends those that get
-// elements to requests. It stops at the first that finds nothing, since the rest would find nothing either.
+// elements to requests. It stops at the first that finds nothing, since the rest would find nothing either, and at the
+// first that must wait for the clients of a ticket.
 func (w *writePath) serve(l *waitQueue, requests []evaluated) ([]evaluated, error) {
 	if w.target.Closed { // the cluster is read-only: the next tick refuses these clients
 		return requests, nil
@@ -362,6 +378,9 @@ func (w *writePath) serve(l *waitQueue, requests []evaluated) ([]evaluated, erro
 	for _, x := range l.waits {
 		if x.over {
 			continue
+		}
+		if w.waits.lines[lineKey{l.key, l.of}].precedes(x.Request) {
+			break
 		}
 		result, err := w.evaluator.Execute(x.Operations, kv.Options{DefersLongReads: x.deferrals < maxDeferrals})
 		if err != nil {

@@ -19,6 +19,7 @@ func (w *writePath) timedOut(req *Request) bool {
 // elements for the client. A request that may be retried is evaluated once more instead, so that the log stores its
 // reply. A blocking read, like XREAD, is executed once more.
 func (w *writePath) endWaits() {
+	w.waits.expireTickets(w.cfg.now().Monotonic)
 	if w.waits.left == 0 {
 		return
 	}
@@ -49,6 +50,7 @@ func (w *writePath) endWaits() {
 // leader or another shard. The completion's index shows the router that no reply was stored for the request up to
 // there.
 func (w *writePath) refuseWaits(err *katakv.Error, out []Completion) []Completion {
+	w.waits.lines, w.waits.reopened = nil, nil
 	for _, req := range w.waits.remove(func(*Request) bool { return true }) {
 		out = append(out, Completion{Request: req, Index: w.raft.applied(), Err: err})
 	}
@@ -58,6 +60,10 @@ func (w *writePath) refuseWaits(err *katakv.Error, out []Completion) []Completio
 // Cancel drops a request whose client has disconnected, and completes it with an error, if it is queued or waits for
 // elements or locks. A write that is already proposed cannot be cancelled.
 func (r *Replica) Cancel(req *Request) {
+	if req.waits() && req.Operations[0].Wait.Ticket != nil {
+		op := &req.Operations[0]
+		r.writes.waits.dropTicket(lineKeyOf(op, 0), op.Wait.Ticket)
+	}
 	found := r.writes.waits.cancel(req)
 	if at := slices.Index(r.writes.blocked.requests, req); at >= 0 {
 		found = true

@@ -60,6 +60,9 @@ func (w *writePath) awaitEntries(q read, replies []command.Reply, out *Output) b
 	if !req.waits() {
 		return false
 	}
+	if req.Operations[0].Wait.Ticket != nil {
+		replies[0] = w.takeTurn(req, &replies[0])
+	}
 	// A read that was already blocked stays blocked if another type of value has replaced the stream.
 	if q.waited && replies[0].WrongType() {
 		replies[0] = timeoutReply

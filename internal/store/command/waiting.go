@@ -29,6 +29,17 @@ type Wait struct {
 	// available as time passes, without a write.
 	Claims  bool
 	MinIdle int64
+	// Ticket is set if a node waits on behalf of its blocked clients.
+	Ticket *Ticket
+}
+
+// Ticket holds the places of one node's clients among all that are blocked on a key.
+type Ticket struct {
+	Node katakv.NodeID
+	// Number is higher in each of the node's tickets than in the one before.
+	Number int64
+	// Arrivals says since when its oldest clients have waited, in milliseconds since 1970, in ascending order.
+	Arrivals []int64
 }
 
 // MayWait reports whether the command waits for elements, at least with some arguments.
@@ -80,9 +91,8 @@ func BlockingSpec(of Type, s *Spec) *Spec {
 }
 
 // AtOnce returns a non-blocking copy of a blocking operation such as BLPOP. If the operation waits on several keys, the
-// copy has only the i-th, and its numkeys argument becomes 1. A node that serves a blocking command on several slots
-// tries the keys one at a time with such copies.
-func (op *Operation) AtOnce(i int) Operation {
+// copy has only those at the given positions, with a matching numkeys argument.
+func (op *Operation) AtOnce(keys ...int) Operation {
 	now := *op
 	now.Wait = nil
 	if op.Wait.Keys == 1 {
@@ -90,9 +100,13 @@ func (op *Operation) AtOnce(i int) Operation {
 	}
 	positions := op.Spec.keyPositions(op.Args)
 	first, behind := positions.at(0), positions.at(op.Wait.Keys-1)+1
-	now.Args = slices.Concat(op.Args[:first], [][]byte{op.Key(i)}, op.Args[behind:])
+	now.Args = slices.Clone(op.Args[:first])
+	for _, i := range keys {
+		now.Args = append(now.Args, op.Key(i))
+	}
+	now.Args = append(now.Args, op.Args[behind:]...)
 	if op.Spec.CountAt > 0 {
-		now.Args[op.Spec.CountAt] = []byte("1")
+		now.Args[op.Spec.CountAt] = syntax.Number(uint64(len(keys)))
 	}
 	return now
 }

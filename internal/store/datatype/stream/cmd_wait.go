@@ -33,7 +33,7 @@ func AskLastIDs(op *command.Operation) command.Operation {
 		}
 	}
 	question := command.New("lastids", keys...)
-	question.DB = op.DB
+	question.DB, question.AnySlot = op.DB, op.AnySlot
 	return question
 }
 
