@@ -114,7 +114,7 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 	n.executor = executor.New(executor.Config{
 		Host:    executorHost{h, make(chan struct{}, computingLanes(n.cfg.MemoryBytes)), make(chan *executor.Lane)},
 		Reserve: func() executor.Memory { return &laneMemory{n.Memory.Workspaces.Reserve(), n} },
-		Lock:    &sync.Mutex{}, Scripts: n.Supervisor, Accesses: n.accesses,
+		Lock:    &sync.Mutex{}, Scripts: n.Supervisor, Accesses: n.accesses, Snapshot: n.snapshotForListings,
 		Boot: boot, Timeout: n.cfg.RequestTimeout, Subscribers: n.PubSub.Channels().Counts(), LoadTime: n.cfg.LoadTime,
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/executor"
+	"github.com/katakv/katakv/internal/node/pinning"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/scripting"
@@ -123,6 +124,16 @@ func (h executorHost) drive(l *executor.Lane) {
 			h.execute(context.Background(), batch)
 		}
 	}
+}
+
+// snapshotForListings is [executor.Config.Snapshot]. It drops an error: if the cause lasts, the executor's own requests
+// meet it.
+func (n *Node) snapshotForListings(database uint8) executor.Snapshot {
+	snapshot, _ := n.Pins.Take(n.ctx, pinning.Scope{Counted: 1 << database})
+	if snapshot == nil {
+		return nil
+	}
+	return snapshot
 }
 
 // executeStage executes one stage of a pipeline, a batch whose calls need no further ordering, and waits for its

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -187,6 +188,9 @@ func TestListingsInTransactionsAreIsolated(t *testing.T) {
 		wantCount(last(integerOf), movingKeys, movingKeys+1))
 	clients.start(samePipeline([]any{"EVAL_RO", "return redis.call('keys', 'moving:*')", 0}),
 		wantCount(lengthOf, movingKeys, movingKeys))
+	const readListed = "return redis.call('mget', unpack(redis.call('keys', 'moving:*')))"
+	present := func(reply client.Value) int { return len(slices.DeleteFunc(reply.Elems, client.Value.IsNull)) }
+	clients.start(samePipeline([]any{"EVAL_RO", readListed, 0}), wantCount(present, movingKeys, movingKeys))
 	// Each of these clients creates its key only if no other has one.
 	const claim = `redis.call('del', KEYS[1])
 		local owners = #redis.call('keys', 'owner:*')

@@ -28,15 +28,16 @@ const (
 // cluster is a host with virtual time over the leaders of two shards, which reserve, expire and evict keys.
 type cluster struct {
 	routertest.Host
-	t       *testing.T
-	engine  *engine.Memory
-	writer  *kv.Writer
-	shards  [2]*kv.ShardState
-	leaders [2]*kv.Evaluator
-	x       *executor.Executor
-	lane    *executor.Lane
-	scripts supervisor
-	reserve func() executor.Memory // or nil
+	t        *testing.T
+	engine   *engine.Memory
+	writer   *kv.Writer
+	shards   [2]*kv.ShardState
+	leaders  [2]*kv.Evaluator
+	x        *executor.Executor
+	lane     *executor.Lane
+	scripts  supervisor
+	reserve  func() executor.Memory        // or nil
+	snapshot func(uint8) executor.Snapshot // or nil
 	// answered is set once the request of run has its replies.
 	answered bool
 	// runTime is how long the executor takes to run its commands once.
@@ -186,6 +187,7 @@ func (c *cluster) run(commands []command.Operation, others func(*cluster), limit
 	}
 	c.x, c.lane = executor.New(executor.Config{
 		Host: c, Boot: 1, Timeout: katakv.DefaultRequestTimeout, Scripts: &c.scripts, Reserve: c.reserve,
+		Snapshot: c.snapshot,
 	}), nil
 	c.answered = false
 	c.x.Submit(request, func() { c.answered = true })

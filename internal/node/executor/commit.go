@@ -29,7 +29,10 @@ func (l *Lane) seal() {
 		l.failed(err)
 		return
 	}
-	o.Watched = append(o.Watched, l.listedWatches()...)
+	if !l.sealListings(&o) {
+		l.conflicted(nil)
+		return
+	}
 	// A group that has run at a future time must be validated at that time, or else run again.
 	if !l.applySchedule(&o) {
 		l.retry()

@@ -55,6 +55,7 @@ type attempt struct {
 	progress    progress
 	schedule    schedule
 	watches     []shardWatch
+	snapshot    Snapshot // nil unless the only member reads one
 }
 
 // Next advances the lane's state machine until it needs a batch executed, and returns that batch for the router. It
@@ -119,6 +120,7 @@ func (l *Lane) begin() {
 	if l.workspace == nil || limits != l.limits || l.provisional() {
 		l.workspace, l.limits = workspace.New(l.number+uint64(l.host.Monotonic()), limits), limits
 	}
+	l.takeSnapshot()
 	l.reserve(func() {
 		if len(l.reservation.keys) > 0 { // the clients of the previous group have had time to send more
 			l.takeArrivals()

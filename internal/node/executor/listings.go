@@ -6,14 +6,25 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/workspace"
 )
 
 // KEYS, SCAN, DBSIZE and RANDOMKEY depend on keys that they do not return. So an attempt watches each shard as a whole
 // before it lists any keys there, and validates those watches with its other reads. Any write to such a shard is a
 // conflict, after which the member reserves the shards that it has listed.
+//
+// A member that only lists keys need not delay their writers. After a conflict, it reads a snapshot instead.
+
+// Snapshot is the state of all shards at one moment.
+type Snapshot interface {
+	// Reading makes a listing read the snapshot. Its reply may then be [internode.ErrPinLost].
+	Reading(command.Operation) command.Operation
+	Release()
+}
 
 // shardWatch is the watch of all keys of a shard.
 type shardWatch struct {
@@ -23,9 +34,11 @@ type shardWatch struct {
 	listed bool
 }
 
-// isolatesListings is false in a cluster that accepts no writes: either nothing changes, or it is a standby, which
-// runs the whole request between two cuts of its primary.
-func (l *Lane) isolatesListings() bool { return !l.host.Topology().Map.Settings.Closed() }
+// watchesListings is false in a cluster that accepts no writes: either nothing changes, or it is a standby, which
+// runs the whole request between two cuts of its primary. A snapshot needs no watches either.
+func (l *Lane) watchesListings() bool {
+	return l.snapshot == nil && !l.host.Topology().Map.Settings.Closed()
+}
 
 func (l *Lane) watchOf(shard katakv.ShardID) *shardWatch {
 	at := slices.IndexFunc(l.watches, func(w shardWatch) bool { return w.shard == shard })
@@ -61,7 +74,7 @@ func (l *Lane) unwatchedShards(requests []command.Operation) (keys [][]byte) {
 	topology, seen := l.host.Topology(), make(map[katakv.ShardID]bool)
 	for i := range requests {
 		op := &requests[i]
-		if !keyspace.ReadsRange(op) || !l.isolatesListings() {
+		if !keyspace.ReadsRange(op) || !l.watchesListings() {
 			continue
 		}
 		slots := keyspace.SurelyRead(op)
@@ -82,7 +95,7 @@ func (l *Lane) unwatchedShards(requests []command.Operation) (keys [][]byte) {
 func (l *Lane) recordListings(calls []router.Call) (watched bool) {
 	for i := range calls {
 		call := &calls[i]
-		if !keyspace.ReadsRange(&call.Operation) || call.Reply.Err != nil || !l.isolatesListings() {
+		if !keyspace.ReadsRange(&call.Operation) || call.Reply.Err != nil || !l.watchesListings() {
 			continue
 		}
 		w := l.watchOf(call.Served.Shard)
@@ -111,8 +124,48 @@ func (l *Lane) listedWatches() (watched []txn.WatchedIn) {
 // contendedListing returns the shard keys that a member reserves because of its listings. Reservations do not
 // help against expiry, so it reserves none while that explains its first conflicts.
 func (m *member) contendedListing() []kv.UsedKey {
-	if m.conflicts <= min(m.expiries, expiriesBeforeSchedule) {
+	if m.onlyLists || m.conflicts <= min(m.expiries, expiriesBeforeSchedule) {
 		return nil
 	}
 	return m.listed
+}
+
+// takeSnapshot gives the attempt a snapshot if its member has only listed keys in the last one. Without a snapshot, the
+// member reserves the shards.
+func (l *Lane) takeSnapshot() {
+	m, take := l.members[0], l.executor.cfg.Snapshot
+	if m.onlyLists && take != nil {
+		l.snapshot = take(m.Commands[0].DB)
+	}
+	m.onlyLists = l.snapshot != nil
+}
+
+// readingSnapshot makes the listings among requests read the attempt's snapshot, if it has one.
+func (l *Lane) readingSnapshot(requests []command.Operation) []command.Operation {
+	for i := range requests {
+		if l.snapshot != nil && keyspace.ReadsRange(&requests[i]) {
+			requests[i] = l.snapshot.Reading(requests[i])
+		}
+	}
+	return requests
+}
+
+func lostSnapshot(call router.Call) bool { return internode.IsPinLost(call.Reply.Err) }
+
+// sealListings adds the watches of listed shards to the outcome of a group, and records who has only listed keys.
+// It returns false if the group has used both a snapshot and keys, which are of different moments.
+func (l *Lane) sealListings(o *workspace.Outcome) (valid bool) {
+	usesKeys, watched := len(o.Watched)+len(o.Writes) > 0, l.listedWatches()
+	if l.snapshot != nil && usesKeys {
+		l.members[0].onlyLists = false
+		return false
+	}
+	for _, m := range l.members {
+		// Only a first attempt decides, so that a script cannot alternate between a snapshot and reservations.
+		if m.conflicts == 0 && len(m.listed) > 0 && len(m.result.Keys) == 0 {
+			m.onlyLists, m.alone = true, true
+		}
+	}
+	o.Watched = append(o.Watched, watched...)
+	return true
 }

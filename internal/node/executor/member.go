@@ -80,6 +80,8 @@ type member struct {
 	result workspace.Result
 	// listed has the [txn.ShardKey] of each shard whose keys it has listed in any attempt.
 	listed []kv.UsedKey
+	// onlyLists is set if it has used no key besides, so that a snapshot will do. It implies alone.
+	onlyLists bool
 	// conflicts counts the attempts that have failed validation.
 	conflicts int
 	// expiries counts those of them during which a key has expired. lead is the [schedule.lead] of the next attempt.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/node/executor"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -168,6 +169,35 @@ func TestListingHasKeysOfTheCommit(t *testing.T) {
 				t.Errorf("got %d keys, want %d", got, added)
 			}
 		})
+	}
+}
+
+// countingSnapshot shows the present state, and counts its uses.
+type countingSnapshot struct{ reads, releases int }
+
+func (s *countingSnapshot) Reading(op command.Operation) command.Operation {
+	s.reads++
+	return op
+}
+
+func (s *countingSnapshot) Release() { s.releases++ }
+
+func TestOnlyListingNeedsNoReservation(t *testing.T) {
+	for script, wantsReservation := range map[string]bool{
+		"return redis.call('dbsize')": false,
+		// It uses a key only once it has a snapshot.
+		"if redis.call('dbsize') > 3 then redis.call('set', 'many', 1) end": true,
+	} {
+		c, snapshot, added, delayed := newCluster(t), new(countingSnapshot), 0, false
+		c.snapshot = func(uint8) executor.Snapshot { return snapshot }
+		lastReply(c, eval(script), func(c *cluster) {
+			added++
+			waits := len(c.propose(operation("set", keyAt(added), "1")).Replies) == 0
+			delayed = delayed || waits
+		}, effort{3, 2})
+		if delayed != wantsReservation || snapshot.reads == 0 || snapshot.releases != 1 {
+			t.Errorf("%s: got delayed writes: %v, and %+v; want %v, and one use", script, delayed, snapshot, wantsReservation)
+		}
 	}
 }
 

@@ -252,6 +252,9 @@ func (l *Lane) releasesIn(
 // staging keys of large copies. It ignores errors, because both expire by themselves.
 func (l *Lane) release() {
 	l.stopRenewing(true)
+	if l.snapshot != nil {
+		l.snapshot.Release()
+	}
 	l.attempt = attempt{reservation: l.reservation}
 	l.ask(append(l.reservation.releases(), l.workspace.DiscardStaged()...), func([]router.Call) {})
 	l.reservation = reservation{}

@@ -179,7 +179,7 @@ func (l *Lane) fetch() {
 			l.step = l.run
 			return
 		}
-		l.watchShards(requests, func() { l.send(requests, nil, l.fetched) })
+		l.watchShards(requests, func() { l.send(l.readingSnapshot(requests), nil, l.fetched) })
 	})
 }
 
@@ -187,7 +187,7 @@ func (l *Lane) fetch() {
 func (l *Lane) fetched(calls []router.Call) {
 	watched := l.recordListings(calls)
 	switch err := l.workspace.Answer(repliesOf(calls)); {
-	case err == workspace.ErrStale, !watched:
+	case err == workspace.ErrStale, !watched, slices.ContainsFunc(calls, lostSnapshot):
 		l.conflicted(nil)
 	case err != nil:
 		l.failed(err)
