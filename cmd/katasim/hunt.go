@@ -168,10 +168,18 @@ func (h *hunt) runTest(ctx context.Context, f *finding) error {
 	if err != nil {
 		return err
 	}
+	env := os.Environ()
+	if strings.HasPrefix(f.testPackage, "test/") { // it starts nodes, which inherit the active mutant
+		node, err := h.build.node(ctx)
+		if err != nil {
+			return err
+		}
+		env = append(env, "KATAKV_BIN="+node)
+	}
 	runWith := func(mutant string) (string, error) {
 		cmd := exec.CommandContext(ctx, exe, "-test.v", "-test.timeout", seedTimeout.String(), "-test.run=^"+f.test+"$")
 		cmd.Dir = filepath.Join(h.build.root, f.testPackage)
-		cmd.Env = append(os.Environ(), mutantVariable+"="+mutant)
+		cmd.Env = append(env, mutantVariable+"="+mutant)
 		out, err := cmd.CombinedOutput()
 		if state := cmd.ProcessState; state != nil {
 			f.cpu = state.UserTime() + state.SystemTime()

@@ -31,7 +31,9 @@ const mutantSuffix = ".mutant"
 //	@@ rare                       not part of --quick: a find can take over 1.5 CPU seconds (see --finds), or a build
 //	@@ needs splits power         skip seeds whose plans lack one of these features or faults: see [needs]
 //	@@ plan --contend --safety 9s change each plan, with the flags of katasim run
-//	@@ test internal/x TestName   run this deterministic Go test instead of seeds
+//	@@ test internal/x TestName   run this Go test instead of seeds
+//
+// The test must be deterministic, unless it is in test/. Those start real nodes with the mutant, and are always rare.
 //
 // The product contains no trace of mutants: see [writeOverlay]. If the code that a mutant edits changes, its text is no
 // longer found, and that is reported.

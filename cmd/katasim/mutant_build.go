@@ -26,6 +26,11 @@ func (b *mutantBuild) simulator(ctx context.Context) (string, error) {
 	return b.program(ctx, "cmd/katasim", "build")
 }
 
+// node returns the path of katakv.
+func (b *mutantBuild) node(ctx context.Context) (string, error) {
+	return b.program(ctx, "cmd/katakv", "build")
+}
+
 // tests returns the path of the test binary of a package.
 func (b *mutantBuild) tests(ctx context.Context, pkg string) (string, error) {
 	return b.program(ctx, pkg, "test", "-c", "-vet=off")
