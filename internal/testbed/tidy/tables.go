@@ -298,6 +298,7 @@ var Packages = map[string]Rule{
 	"test/e2e":           {Goroutines: true, TestHelp: true},
 	"test/failures":      {Goroutines: true, TestHelp: true},
 	"test/harness":       {Goroutines: true, TestHelp: true},
+	"test/history":       {Goroutines: true, TestHelp: true},
 	"test/manual":        {Goroutines: true, TestHelp: true},
 	"test/memory":        {Goroutines: true, TestHelp: true},
 	"test/operation":     {Goroutines: true, TestHelp: true},
