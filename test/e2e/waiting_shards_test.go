@@ -95,9 +95,9 @@ func testLongestWaiting(t *testing.T, nodes []*localcluster.Node) {
 	wantPopped(t, conns, strings.Fields(jobs)...)
 }
 
-// testStreamSnapshot reads two streams while a writer adds each entry to the first, and then to the second.
+// testStreamSnapshot reads two streams while transactions add an entry to each.
 func testStreamSnapshot(t *testing.T, nodes []*localcluster.Node) {
-	const entries = 150
+	const entries = 100
 	writer := harness.Dial(t, nodes[0].Plain)
 	for _, stream := range []string{"orders", "payments"} {
 		harness.Do(t, writer, "XGROUP", "CREATE", stream, "g", "0", "MKSTREAM")
@@ -120,14 +120,16 @@ func testStreamSnapshot(t *testing.T, nodes []*localcluster.Node) {
 				for _, stream := range value.Elems {
 					seen[stream.Elems[0].Text()] += len(stream.Elems[1].Elems)
 				}
-				if lead := seen["orders"] - seen["payments"]; err != nil || lead < 0 || lead > 1 {
+				if err != nil || seen["orders"] != seen["payments"] {
 					t.Errorf("%s: has seen %v, %v", command, seen, err)
 				}
 			}
 		})
 	}
 	for i := 1; i <= entries; i++ {
+		harness.Do(t, writer, "MULTI")
 		harness.Do(t, writer, "XADD", "orders", i, "n", i)
 		harness.Do(t, writer, "XADD", "payments", i, "n", i)
+		harness.Do(t, writer, "EXEC")
 	}
 }

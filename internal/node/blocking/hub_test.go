@@ -46,6 +46,8 @@ type cluster struct {
 	operations, watches int
 	// elected is closed when the shard has a leader again; nil: it has one.
 	elected chan struct{}
+	// betweenCalls, unless nil, runs before each call of a batch but the first, unless the batch is atomic.
+	betweenCalls func() (wrote bool)
 }
 
 func inCluster(t *testing.T, test func(*testing.T, *cluster)) {
@@ -97,6 +99,9 @@ func (c *cluster) execute(ctx context.Context, batch router.Batch) {
 		return
 	}
 	for i := range batch.Calls {
+		if i > 0 && c.betweenCalls != nil {
+			batch.Calls[i].Torn = c.betweenCalls() && batch.Dated
+		}
 		batch.Calls[i].Reply, _, _ = c.store.Execute(&batch.Calls[i].Operation)
 	}
 	call := &batch.Calls[0]
@@ -468,6 +473,41 @@ func TestUnblockAfterTimeoutNeedsNoLeader(t *testing.T) {
 		unblock()
 		c.want(roundTrip, 1, "nil")
 	})
+}
+
+func TestMoveTimesOutWithANilArray(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		if got := c.run(t.Context(), "blmove a b left left 0.01"); got.Kind != command.ReplyNilArray {
+			t.Errorf("got %+v", got)
+		}
+	})
+}
+
+// TestStreamsAreReadAsOneSnapshot has a transaction add to two streams between the reads of an attempt.
+func TestStreamsAreReadAsOneSnapshot(t *testing.T) {
+	for _, line := range []string{"xread streams s t 0 0", "xreadgroup group g c streams s t > >"} {
+		for _, tears := range []int{1, 10} {
+			inCluster(t, func(t *testing.T, c *cluster) {
+				c.write("xgroup create s g $ mkstream")
+				c.write("xgroup create t g $ mkstream")
+				c.write("xadd t * of-t 1")
+				c.write("xadd s * of-s 1")
+				c.betweenCalls = func() (wrote bool) {
+					if tears == 0 {
+						return false
+					}
+					tears--
+					c.store.Execute(new(c.parse("xadd s * of-s 1")))
+					c.store.Execute(new(c.parse("xadd t * of-t 1")))
+					return true
+				}
+				got := show(c.run(t.Context(), line))
+				if n := strings.Count(got, "of-s"); n == 0 || n != strings.Count(got, "of-t") {
+					t.Errorf("%s: got %s", line, got)
+				}
+			})
+		}
+	}
 }
 
 func TestOtherTypeDoesNotFailATimeout(t *testing.T) {

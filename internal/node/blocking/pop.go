@@ -138,6 +138,9 @@ func (p pop) take(ctx context.Context, op command.Operation) {
 	if batch.Atomic == nil && result.Reply.Kind == command.ReplyArray && len(result.Reply.Array) == 1 {
 		result.Reply = result.Reply.Array[0]
 	}
+	if result.Reply.NoElements() { // BLMOVE has another nil where it cannot block
+		result.Reply.Kind = command.ReplyNilArray
+	}
 	call.Reply, call.Repeated = result.Reply, result.Repeated
 	call.Served, call.ServedByShard = result.Served, result.ServedByShard
 }
