@@ -34,7 +34,7 @@ type pin struct {
 	view    *engine.Shared
 	state   *kv.ShardState
 	expires time.Duration
-	// hold, unless nil, has kept the keys as they are in the pin, for as long as it lasts.
+	// hold is nil unless the pin was taken during its hold.
 	hold *pinHold
 }
 
@@ -223,13 +223,16 @@ func (r *readPath) presentTime() int64 {
 	return r.raft.state.Meta().Time
 }
 
-// verdictOn reports whether the keys are still as in a pin, which may be nil. During a hold, entries only finish the
-// records of transactions and delete expired keys.
+// verdictOn reports whether the keys are still as in a pin, which may be nil. During a hold, no participant is
+// prepared. Entries still finish the records of transactions and delete expired keys, which changes no listing, but
+// they may also serve blocked clients.
 func (r *readPath) verdictOn(p *pin) internode.PinVerdict {
-	switch {
-	case p == nil:
+	if p == nil {
 		return internode.PinOutdated
-	case !r.pins.lasts(p.hold) && p.index != r.raft.applied():
+	}
+	keptByHold := r.pins.lasts(p.hold) && r.writes.evaluable && r.writes.evaluator.KeysWritten() <= p.index
+	switch {
+	case !keptByHold && p.index != r.raft.applied():
 		return internode.PinOutdated
 	case p.hold != nil && p.hold.delayed:
 		return internode.PinCurrentByHold

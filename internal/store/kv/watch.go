@@ -119,6 +119,9 @@ func (t *tx) WrittenAfter(key []byte, index katakv.Index) bool {
 // An executor validates a listing by watching the [txn.ShardKey] of each listed shard, which stands for all its keys.
 // Only the leader's evaluator can tell the writes of commands from those of expiry, so reads are referred to it.
 
+// KeysWritten returns an index after which no proposed entry has a command that writes keys. Expiry does not count.
+func (e *Evaluator) KeysWritten() katakv.Index { return e.keysWritten }
+
 // shardWatchedSince is [tx.AbsentSince] for all keys of the shard.
 func (t *tx) shardWatchedSince() katakv.Index {
 	if t.mode == modeRead {
