@@ -14,6 +14,15 @@ var errManyArguments = katakv.Errorf(katakv.CodeTooLarge,
 	"one shard would get over %d arguments of this transaction; nothing was changed: use fewer keys at a time",
 	katakv.MaxCommandArgs)
 
+var (
+	msetName = []byte("mset")
+	msetSpec = command.Named("mset")
+	setSpec  = command.Named("set")
+)
+
+// firstPairsArgs is the initial capacity of a coalesced MSET: its name and four pairs.
+const firstPairsArgs = 9
+
 // share is what one shard executes of a transaction.
 type share struct {
 	slot      katakv.Slot // the home of the shard
@@ -21,6 +30,8 @@ type share struct {
 	watched   []txn.WatchedIn
 	commands  []command.Operation
 	fragments []fragment
+	// pairsEnd is the number of commands after the last MSET that [share.appendPair] has begun.
+	pairsEnd int
 	// prepare has the arguments of the prepare, in place of watched, if the share belongs to a [Division].
 	prepare [][]byte
 }
@@ -78,6 +89,10 @@ func divide(t *Transaction, homeOf func(katakv.Slot) katakv.Slot) ([]share, *kat
 		case op.NumKeys() == 0:
 			return nil, katakv.Errorf(katakv.CodeCrossSlot,
 				"'%s' without keys cannot be in a transaction on several slots", op.Spec.FullName())
+		case t.Idempotent == nil && op.Spec == setSpec && len(op.Args) == setSpec.FirstKey+2: // no options
+			sh := s.of(op.Slot())
+			at := sh.appendPair(op, op.Args[1], op.Args[2])
+			sh.fragments = append(sh.fragments, fragment{command: i, at: at})
 		case op.OneSlot():
 			s.of(op.Slot()).add(fragment{command: i}, *op)
 		case op.CheckOptions() != nil: // join creates its error reply
@@ -86,7 +101,7 @@ func divide(t *Transaction, homeOf func(katakv.Slot) katakv.Slot) ([]share, *kat
 				"the keys of '%s' must be in one slot: give them the same hash tag", op.Spec.FullName())
 		case t.Idempotent != nil: // by slot, so that a retry finds the stored replies after a shard split
 			s.addFragments(i, op, op.KeysBySlot())
-		case len(t.Members) > 0 && op.Spec.Name == "mset":
+		case len(t.Members) > 0 && op.Spec == msetSpec:
 			s.addPairs(i, op)
 		default:
 			s.addFragments(i, op, command.GroupKeys(op, homeOf))
@@ -112,33 +127,32 @@ func (s *shares) addFragments(i int, op *command.Operation, groups []command.Key
 }
 
 // addPairs distributes the key-value pairs of the i-th command, an MSET in a group commit, among their shards.
-// Consecutive MSETs are coalesced into one command for each shard, which would otherwise parse and answer a command for
-// nearly every key.
 func (s *shares) addPairs(i int, op *command.Operation) {
 	noKeys := []int{} // not nil, which marks an undivided command; MSET's reply needs no key positions
 	for k := range op.NumKeys() {
 		sh := s.of(op.KeySlot(k))
-		switch {
-		case !sh.endsWithPairsLike(op):
-			sh.add(fragment{command: i, keys: noKeys}, op.Fragment(nil))
-		// The pairs join the command of an earlier MSET. This MSET still needs a fragment, to get that reply.
-		case sh.fragments[len(sh.fragments)-1].command != i:
-			sh.fragments = append(sh.fragments, fragment{command: i, keys: noKeys, at: len(sh.commands) - 1})
+		at := sh.appendPair(op, op.Args[1+2*k], op.Args[2+2*k])
+		hasFragment := len(sh.fragments) > 0 && sh.fragments[len(sh.fragments)-1].command == i
+		if !hasFragment {
+			sh.fragments = append(sh.fragments, fragment{command: i, keys: noKeys, at: at})
 		}
-		last := &sh.commands[len(sh.commands)-1]
-		last.Args = append(last.Args, op.Args[1+2*k:3+2*k]...)
 	}
 }
 
-// endsWithPairsLike reports whether the pairs of an MSET may be appended to the share's last command. That must be a
-// fragment of an MSET with the same database and flags. An undivided command does not qualify, because its arguments
-// belong to its client.
-func (sh *share) endsWithPairsLike(op *command.Operation) bool {
-	if len(sh.fragments) == 0 || sh.fragments[len(sh.fragments)-1].keys == nil {
-		return false
+// appendPair adds a key and value of op, a SET or MSET, to the share, and returns the position of the command that has
+// them. Consecutive pairs are coalesced into one MSET. The shard would otherwise parse, log and answer a command for
+// each key.
+func (sh *share) appendPair(op *command.Operation, key, value []byte) (at int) {
+	at = len(sh.commands) - 1
+	endsWithPairs := at >= 0 && sh.pairsEnd == len(sh.commands)
+	if !endsWithPairs || sh.commands[at].DB != op.DB || sh.commands[at].AllowOOM != op.AllowOOM {
+		sh.commands = append(sh.commands, command.Operation{
+			Spec: msetSpec, DB: op.DB, AllowOOM: op.AllowOOM, Args: append(make([][]byte, 0, firstPairsArgs), msetName),
+		})
+		at, sh.pairsEnd = at+1, len(sh.commands)
 	}
-	last := &sh.commands[len(sh.commands)-1]
-	return last.Spec == op.Spec && last.DB == op.DB && last.AllowOOM == op.AllowOOM
+	sh.commands[at].Args = append(sh.commands[at].Args, key, value)
+	return at
 }
 
 // addFlush divides the i-th command, a FLUSHDB or FLUSHALL, into one range deletion for each shard that owns some of

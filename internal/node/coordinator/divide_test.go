@@ -32,6 +32,7 @@ func TestReplies(t *testing.T) {
 		{"MSET a 1 b; INCRBY a 1", "error 4"},
 		{"MSET a 1 b", "error"},
 		{"MSETNX x 1 y", "error"},
+		{"SET a 1; SET b 2; SET a 3; INCRBY a 1; SET a 6; SET c 7; MGET a b c", "OK OK OK 4 OK OK [6 2 7]"},
 	} {
 		tx := &coordinator.Transaction{RepeatUntil: time.Hour, Deadline: time.Hour}
 		for text := range strings.SplitSeq(tt.commands, "; ") {

@@ -86,6 +86,25 @@ func AppendOperation(dst []byte, op *Operation) []byte {
 // intact but this program cannot execute the command. Then rest is valid, so that the caller can reject the request
 // without closing the connection, and op has its arguments but perhaps no Spec.
 func DecodeOperation(data []byte) (op Operation, rest []byte, err error) {
+	op, rest, err = DecodeUnresolved(data)
+	if err != nil {
+		return op, nil, err
+	}
+	resolved, refusal := newOperation(op.Args)
+	if refusal != nil {
+		err = Malformed("command %s: %v", syntax.Printable(op.Args[0]), refusal)
+	} else {
+		op.Spec, op.Args, op.Wait = resolved.Spec, resolved.Args, resolved.Wait
+		err = op.Check()
+	}
+	if err != nil {
+		err = fmt.Errorf("%w: %w", ErrInvalidOperation, err)
+	}
+	return op, rest, err
+}
+
+// DecodeUnresolved is [DecodeOperation] for a caller that resolves and validates the command itself. op has no Spec.
+func DecodeUnresolved(data []byte) (op Operation, rest []byte, err error) {
 	isNoTouch, data := takeMark(data, noTouchMark)
 	isDated, data := takeMark(data, dated)
 	reports, data := takeMark(data, reportsReads)
@@ -119,18 +138,10 @@ func DecodeOperation(data []byte) (op Operation, rest []byte, err error) {
 			return op, nil, Malformed("argument with %d bytes left", len(data))
 		}
 	}
-	op, refusal := newOperation(args)
+	op.Args = args
 	op.DB, op.Idempotent, op.ScriptRules, op.Internal = database, idempotent, rules, marks&internalMark != 0
 	op.NoTouch, op.Dated, op.ReportsReads, op.AnySlot, op.Encoding = isNoTouch, isDated, reports, usesAnySlot, encoding
-	if refusal != nil {
-		op.Args, err = args, Malformed("command %s: %v", syntax.Printable(args[0]), refusal)
-	} else {
-		err = op.Check()
-	}
-	if err != nil {
-		err = fmt.Errorf("%w: %w", ErrInvalidOperation, err)
-	}
-	return op, data, err
+	return op, data, nil
 }
 
 // takeMark removes a byte from the front of data if it is there.

@@ -229,6 +229,24 @@ func ParseParticipant(args [][]byte) (*Participant, *katakv.Error) {
 	return p, nil
 }
 
+// DecodePrepare decodes an encoded prepare and its participant, which alias data. Unlike [command.DecodeOperation]
+// and then [ParseParticipant], it parses the commands only once.
+func DecodePrepare(data []byte) (*command.Operation, *Participant, error) {
+	op, rest, err := command.DecodeUnresolved(data)
+	if err != nil {
+		return nil, nil, err
+	}
+	op.Spec, _ = command.ResolveInternal(op.Args)
+	if !IsPrepare(&op) || len(rest) > 0 || syntax.CheckSlot(1)(op.Args) != nil {
+		return nil, nil, errMalformedPrepare
+	}
+	p, refusal := ParseParticipant(op.Args)
+	if refusal != nil {
+		return nil, nil, refusal
+	}
+	return &op, p, nil
+}
+
 // parseWatched decodes the three arguments of a watched key in a prepare. A database number above allKeysMark means
 // that the whole database is watched.
 func parseWatched(database, key, state []byte) (w WatchedIn, ok bool) {

@@ -115,6 +115,9 @@ type Prepared struct {
 	Lock    *Lock
 	// operation is the encoded operation of the participant.
 	operation []byte
+	// decoded and participant are set by the first call of [Prepared.Participant].
+	decoded     *command.Operation
+	participant *txn.Participant
 }
 
 const (
@@ -199,15 +202,15 @@ func DecodePrepared(key, data []byte) (p Prepared, err error) {
 // Participant decodes the stored prepare operation, and parses it into the participant with its commands. The shard
 // needs those to execute the participant once the transaction has committed.
 func (p *Prepared) Participant() (*command.Operation, *txn.Participant, error) {
-	op, rest, err := command.DecodeOperation(p.operation)
-	if err != nil || len(rest) > 0 {
+	if p.participant != nil {
+		return p.decoded, p.participant, nil
+	}
+	op, participant, err := txn.DecodePrepare(p.operation)
+	if err != nil {
 		return nil, nil, errors.Join(errPreparedFormat, err)
 	}
-	participant, refusal := txn.ParseParticipant(op.Args)
-	if refusal != nil {
-		return nil, nil, refusal
-	}
-	return &op, participant, nil
+	p.decoded, p.participant = op, participant
+	return op, participant, nil
 }
 
 // Decision is the value under the key of a decision: when it was made, by the shard's clock, and all slots of the
