@@ -10,7 +10,7 @@ import (
 // alternatives are hints for the error with which Do refuses a command on the state of one connection.
 var alternatives = map[string]string{
 	"kata|consistency": "choose a level with With", "kata|session": "use a Session", "kata|last": "use Tell",
-	"kata|with": "choose with With", "kata|in": "choose with Database",
+	"kata|with": "choose with With", "kata|in": "choose with Database", "kata|order": "use Transact for order",
 	"multi": "use Transact", "exec": "use Transact", "discard": "use Transact",
 	"watch": "use Transact", "unwatch": "use Transact", "kata|watch": "use Transact",
 }

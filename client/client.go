@@ -133,7 +133,7 @@ func (c *Client) node(addr string) *node {
 	defer c.mu.Unlock()
 	n := c.mu.nodes[addr]
 	if n == nil {
-		n = newNode(addr, &c.config)
+		n = newNode(addr, &c.config, func() bool { return c.routes.Load() == nil })
 		// A pool that is created after Close must not open connections, since nothing would close them.
 		n.mu.closed = c.mu.closed
 		c.mu.nodes[addr] = n

@@ -149,6 +149,9 @@ func (f *scripted) answer(i int, command string) string {
 	f.mu.Lock()
 	script := f.script
 	f.mu.Unlock()
+	if command == "KATA ORDER PER-SHARD" { // part of the handshake
+		return "+OK\r\n"
+	}
 	if script != nil {
 		if answer := script(i, command); answer != "" {
 			f.record(i, command)

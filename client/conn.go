@@ -47,6 +47,11 @@ type Options struct {
 	// User and Password authenticate the connection before any command is sent. An empty user means the default user.
 	// If both are empty, the connection is not authenticated.
 	User, Password string
+
+	// PerShardOrder sends KATA ORDER PER-SHARD, which costs a round trip when the connection is made. The shards then
+	// execute a pipeline in parallel, and only commands on the same key are sure to keep their order. A server that
+	// lacks or forbids the command keeps its usual order.
+	PerShardOrder bool
 }
 
 // Conn is a connection to one server. See the package documentation for its rules.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,7 +31,11 @@ func Dial(ctx context.Context, addr string, options Options) (*Conn, error) {
 		addr: addr, timeout: timeout, net: direct(socket),
 		parser: resp.NewReplyParser(resp.DefaultReplyLimits()),
 	}
-	if err := c.greet(ctx, &options); err != nil {
+	err = c.greet(ctx, &options)
+	if err == nil && options.PerShardOrder {
+		err = c.waiveOrder(ctx)
+	}
+	if err != nil {
 		_ = c.Close()
 		return nil, err
 	}
@@ -84,11 +89,31 @@ func (c *Conn) greet(ctx context.Context, options *Options) error {
 	if len(words) == 0 {
 		return nil
 	}
+	return c.setUp(ctx, "sign in to", words...)
+}
+
+// waiveOrder implements [Options.PerShardOrder].
+func (c *Conn) waiveOrder(ctx context.Context) error {
+	err := c.setUp(ctx, "dial", "KATA", "ORDER", "PER-SHARD")
+	var reply *ReplyError
+	if !errors.As(err, &reply) {
+		return err
+	}
+	// These are no replies to the command: the server has refused the connection, and closes it.
+	begins := func(text string) bool { return strings.HasPrefix(reply.Text, text) }
+	if reply.Prefix == "DENIED" || slices.ContainsFunc(closingReplies, begins) {
+		return err
+	}
+	return nil
+}
+
+// setUp executes a command of the handshake. doing describes it in a [ConnError].
+func (c *Conn) setUp(ctx context.Context, doing string, words ...any) error {
 	_, err := c.Do(ctx, words...)
 	var failed *ConnError
 	if errors.As(err, &failed) {
 		// Unsent refers to the caller's commands, none of which can have been sent yet.
-		failed = &ConnError{Addr: c.addr, Doing: "sign in to", Unsent: true, Err: failed.Err}
+		failed = &ConnError{Addr: c.addr, Doing: doing, Unsent: true, Err: failed.Err}
 		return failed
 	}
 	return err

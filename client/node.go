@@ -25,6 +25,7 @@ type node struct {
 	addr          string
 	dialTimeout   time.Duration
 	options       Options
+	mayBePlain    func() bool   // reports whether the client knows no cluster port
 	inUse         chan struct{} // semaphore: one element for each connection in use
 	blockingInUse chan struct{} // the same for blocking commands, so that they leave connections to others
 
@@ -48,10 +49,11 @@ type idleConn struct {
 // newNode returns an empty connection pool for addr. Two semaphores each allow MaxConns connections in use: blocking
 // commands have their own, so that they cannot starve other calls. reads and writes are the queues in which quick calls
 // of different goroutines share a round trip.
-func newNode(addr string, config *Config) *node {
+func newNode(addr string, config *Config, mayBePlain func() bool) *node {
 	n := &node{addr: addr, dialTimeout: config.AttemptTimeout, inUse: make(chan struct{}, config.MaxConns)}
 	n.blockingInUse = make(chan struct{}, config.MaxConns)
 	n.options = Options{Timeout: config.AttemptTimeout, TLS: config.TLS, User: config.User, Password: config.Password}
+	n.mayBePlain = mayBePlain
 	n.reads.node, n.writes.node = n, n
 	n.mu.open = map[*Conn]struct{}{}
 	return n
@@ -125,7 +127,10 @@ func (n *node) reuse(ctx context.Context, reliable bool) (*Conn, error) {
 
 // dial opens a new connection and registers it in the pool, so that [Client.Close] can interrupt it while in use.
 func (n *node) dial(ctx context.Context) (*Conn, error) {
-	conn, err := Dial(ctx, n.addr, n.options)
+	// The calls that share a pipeline are independent. A plain port would execute them one shard after the other.
+	options := n.options
+	options.PerShardOrder = n.mayBePlain()
+	conn, err := Dial(ctx, n.addr, options)
 	if err != nil {
 		return nil, err
 	}

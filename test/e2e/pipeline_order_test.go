@@ -2,6 +2,8 @@ package e2e
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -185,6 +187,57 @@ func TestPerShardCommands(t *testing.T) {
 		t.Error("MULTI is no transaction")
 	}
 	harness.WantFailure(t, 2, "multi-key-commands", "set", "multi-key-commands=fast", "--addr", c.Nodes[0].HTTP)
+}
+
+// Clients that need no order across keys say so, and their pipelines take no transaction.
+func TestLoadersWaiveOrder(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, localcluster.Options{})
+	n := c.Nodes[0]
+	conn := harness.Dial(t, n.Plain)
+	var sets [][]any
+	var batch client.Batch
+	lines := ""
+	for i := range 40 {
+		sets = append(sets, []any{"SET", i, i})
+		batch.Do(sets[i]...)
+		lines += fmt.Sprintf(`{"key":"%d","value":"v"}`+"\n", i)
+	}
+	const committed = "katakv_transactions_committed_total"
+	wantTransaction := func(name string, want bool, write func()) {
+		t.Helper()
+		before := harness.Metric(t, n, committed)
+		write()
+		if got := harness.Metric(t, n, committed) > before; got != want {
+			t.Errorf("%s: got a transaction: %t, want %t", name, got, want)
+		}
+	}
+	after := func(command ...any) func() {
+		return func() { wantLast(t, conn, "OK", append([][]any{command}, sets...)...) }
+	}
+	wantTransaction("per-shard", false, after("KATA", "ORDER", "PER-SHARD"))
+	wantTransaction("default", true, after("KATA", "ORDER", "DEFAULT"))
+	wantTransaction("per-shard again", false, after("KATA", "ORDER", "per-shard"))
+	wantTransaction("reset", true, after("RESET"))
+	wantTransaction("load", false, func() {
+		file := filepath.Join(t.TempDir(), "keys.jsonl")
+		if err := os.WriteFile(file, []byte(lines), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if result := harness.RunKatakv(t, "load", "--key", "key", "--addr", n.Plain, file); result.Code != 0 {
+			t.Errorf("load: %+v", result)
+		}
+	})
+	wantTransaction("Go client", false, func() {
+		goClient, err := client.Open(t.Context(), client.Config{Addresses: []string{n.Plain}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer goClient.Close()
+		if err := goClient.With(client.WithoutRequestID()).Run(t.Context(), &batch); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // Pipelined transactions get the same replies as those sent command by command, but share their consensus rounds.

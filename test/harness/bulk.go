@@ -124,7 +124,7 @@ func (b *Bulk) eachBatch(t *testing.T, nodes []*localcluster.Node, exchange func
 
 // ExchangeAll hands the numbers to exchange, a pipeline at a time, and those that failed again until they no longer do.
 func ExchangeAll(addr string, numbers []int, exchange func(*client.Conn, []int) ([]int, error)) error {
-	conn, err := client.Dial(context.Background(), addr, client.Options{})
+	conn, err := client.Dial(context.Background(), addr, client.Options{PerShardOrder: true})
 	if err != nil {
 		return err
 	}

@@ -65,7 +65,7 @@ func (r *request) reset() {
 	r.setReadOnly(false)
 	r.setNoTouch(false)
 	r.setNoEvict(false)
-	r.routing.crossSlotOn = false
+	r.routing.crossSlotOn, r.routing.perShardOrder = false, false
 	r.setDatabase(0)
 	r.transaction.end()
 	r.routing.reads, r.submitter.Session = readState{}, session.Session{}

@@ -63,6 +63,7 @@ var handlerNames = map[string]func(*request){
 
 	"kata|consistency": (*request).kataConsistency,
 	"kata|session":     (*request).kataSession,
+	"kata|order":       (*request).kataOrder,
 	"kata|crossslot":   (*request).kataCrossSlot,
 	"kata|conflicts":   (*request).kataConflicts,
 	"kata|last":        (*request).kataLast,

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"strings"
+
 	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/api/server/clusterinfo"
 	"github.com/katakv/katakv/internal/api/server/pubsub"
@@ -19,6 +21,7 @@ type routing struct {
 
 	// readOnly is set by READONLY, noTouch by CLIENT NO-TOUCH, and crossSlotOn by KATA CROSSSLOT.
 	readOnly, noTouch, crossSlotOn bool
+	perShardOrder                  bool // set by KATA ORDER
 	reads                          readState
 	redirected                     redirectedReads
 }
@@ -46,15 +49,26 @@ func (r *routing) options(
 }
 
 // order returns the ordering guarantee for the connection's pipelined commands. Order across shards needs cross-shard
-// transactions, and applies only on the plain port, by the setting pipeline-order.
+// transactions, and applies only on the plain port, unless the connection or the setting pipeline-order waives it.
 func (r *routing) order(topology *router.Topology) router.Order {
 	switch {
 	case !r.acceptsSeveralSlots():
 		return router.Unordered
-	case r.clustered, topology.Map.Settings.PipelineOrder == placement.PipelinePerShard:
+	case r.clustered, r.perShardOrder, topology.Map.Settings.PipelineOrder == placement.PipelinePerShard:
 		return router.OrderPerShard
 	}
 	return router.OrderStrict
+}
+
+// kataOrder answers KATA ORDER PER-SHARD | DEFAULT.
+func (r *request) kataOrder() {
+	word := strings.ToLower(string(r.Args[2]))
+	if word != "per-shard" && word != "default" {
+		r.Fail("syntax error")
+		return
+	}
+	r.routing.perShardOrder = word == "per-shard"
+	r.OK()
 }
 
 // mode returns whether an operation is forwarded to the leader or answered with a redirect. The plain port forwards

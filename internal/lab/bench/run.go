@@ -123,6 +123,7 @@ func Fill(ctx context.Context, config Config) error {
 		return err
 	}
 	r.fill, r.begin = true, clock.Wall()
+	r.options.PerShardOrder = !config.Cluster
 	r.remaining.Store(config.Keys)
 	_, wait := r.start(ctx)
 	wait()

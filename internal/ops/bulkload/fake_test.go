@@ -55,6 +55,10 @@ func startNodes(t *testing.T, n int) (*store, []string) {
 }
 
 func (s *store) answer(w *resp.Writer, node int, args []string) bool {
+	if args[0] == "KATA" { // as in the previous release
+		w.Error("ERR unknown subcommand")
+		return true
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	problem := ""

@@ -86,6 +86,8 @@ func (l *link) exchange(
 	if l.conn == nil {
 		options := l.config.Access
 		options.Timeout = l.config.Timeout
+		// Records need no order across keys. But with per-shard order, each MULTI would take a consensus round.
+		options.PerShardOrder = records[0].fields == nil && !records[0].document
 		if l.conn, err = client.Dial(ctx, l.addr(), options); err != nil {
 			return 0, err
 		}

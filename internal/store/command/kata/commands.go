@@ -32,6 +32,9 @@ func kataSubcommands() []*command.Spec {
 		command.ServerSpec("crossslot", 3, command.SpecLoading|command.SpecStale|command.SpecFast, "<ON | OFF>",
 			sinceRedis, "O(1)",
 			"Lets a connection to the cluster port use keys of several slots together, as on the plain port"),
+		command.ServerSpec("order", 3, command.SpecLoading|command.SpecStale|command.SpecFast|command.SpecStateful,
+			"<PER-SHARD | DEFAULT>", sinceRedis, "O(1)",
+			"Lets the shards execute the connection's pipelines in parallel, without order between them"),
 		command.ServerSpec("conflicts", 2, command.SpecAdmin|command.SpecStale, "", sinceRedis, "O(1)",
 			"Returns the keys for which this node's transactions over several slots have competed most"),
 		// Like SYNC, it reveals all data.
