@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/group"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/blocking"
@@ -44,6 +45,7 @@ type cluster struct {
 	topology            *router.Topology
 	written             chan struct{} // closed by the next write
 	operations, watches int
+	sent                map[string]bool // the names of operations
 	// elected is closed when the shard has a leader again; nil: it has one.
 	elected chan struct{}
 	// betweenCalls, unless nil, runs before each call of a batch but the first, unless the batch is atomic.
@@ -61,6 +63,7 @@ func inCluster(t *testing.T, test func(*testing.T, *cluster)) {
 		}
 		c := &cluster{
 			t: t, store: kvtest.New(t, m.Shards), written: make(chan struct{}), replies: make(chan command.Reply, 1000),
+			sent:     make(map[string]bool),
 			topology: router.NewTopology(1, m, func(katakv.ShardID) katakv.NodeID { return 1 }),
 		}
 		goroutines := group.New()
@@ -99,6 +102,7 @@ func (c *cluster) execute(ctx context.Context, batch router.Batch) {
 		return
 	}
 	for i := range batch.Calls {
+		c.sent[batch.Calls[i].Operation.Spec.Name] = true
 		if i > 0 && c.betweenCalls != nil {
 			batch.Calls[i].Torn = c.betweenCalls() && batch.Dated
 		}
@@ -394,6 +398,20 @@ func TestBacklogIsDrainedByPriority(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestOlderLeadersGetNoTickets(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		c.topology.Map.FeatureLevel = feature.WaitTickets - 1
+		c.block(3, "blpop a b 0")
+		c.write("rpush b job job")
+		c.want(20*roundTrip, 2, "b job")
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.sent["awaitturn"] || c.sent["countelements"] {
+			t.Errorf("the hub has sent %v", c.sent)
+		}
+	})
 }
 
 // TestNoElementIsStranded mixes overlapping keys, timeouts and cancellations. Each element must arrive once.
