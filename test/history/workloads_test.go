@@ -36,7 +36,7 @@ var workloads = []workload{
 	{"waiting", 20, (*planner).waiting},
 	{"flush", 25, (*planner).flush},
 	{"pause", 8, (*planner).pause},
-	{"listings", 15, (*planner).listings},
+	{"listings", 20, (*planner).listings},
 	{"streams", 25, (*planner).streams},
 	{"mixed", 25, (*planner).mixed},
 }
@@ -214,7 +214,11 @@ func (p *planner) listings() {
 	}
 	p.add(background, maxRequests, func() []*operation { return pipeline(p.listing()) })
 	p.add(background, maxRequests, func() []*operation {
-		return p.atomic(append(p.some(2, p.listing), p.readStrings())...)
+		reads := p.some(2, p.listing)
+		if p.oneIn(2) {
+			reads = append(reads, p.readStrings())
+		}
+		return p.atomic(reads...)
 	})
 }
 
