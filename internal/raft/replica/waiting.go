@@ -382,6 +382,13 @@ func (w *writePath) serve(l *waitQueue, requests []evaluated) ([]evaluated, erro
 		if w.waits.lines[lineKey{l.key, l.of}].precedes(x.Request) {
 			break
 		}
+		overtakes, err := w.wouldOvertake(x.Request, lineKey{l.key, l.of})
+		if err != nil {
+			return nil, err
+		}
+		if overtakes {
+			break
+		}
 		result, err := w.evaluator.Execute(x.Operations, kv.Options{DefersLongReads: x.deferrals < maxDeferrals})
 		if err != nil {
 			return nil, err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
@@ -259,6 +260,35 @@ func (w *writePath) yieldsToTicket(req *Request) bool {
 		}
 	}
 	return false
+}
+
+// wouldOvertake reports whether a blocked pop must not be executed for a key on which it is next. That is so if older
+// clients have emptied that key, and the pop could take from another one on which a ticket is ahead of it.
+func (w *writePath) wouldOvertake(req *Request, key lineKey) (bool, error) {
+	op := &req.Operations[0]
+	if len(w.waits.lines) == 0 || op.Wait.Keys == 1 {
+		return false, nil
+	}
+	var name []byte
+	isBehind := false
+	for i := range op.Wait.Keys {
+		awaited := lineKeyOf(op, i)
+		if awaited == key {
+			name = op.Key(i)
+		}
+		isBehind = isBehind || w.waits.lines[awaited].precedes(req)
+	}
+	if !isBehind {
+		return false, nil
+	}
+	count := internode.CountElements(name, key.of)
+	count.DB, count.NoTouch = op.DB, true
+	result, err := w.evaluator.Execute([]command.Operation{count}, kv.Options{})
+	if err != nil || len(result.Replies) == 0 {
+		return false, err
+	}
+	reply := &result.Replies[0]
+	return reply.Err == nil && reply.Int == 0, nil
 }
 
 // serveReopened serves the clients that have waited behind tickets, within the entry at index, and wakes the reads of

@@ -117,6 +117,20 @@ func TestNewPopYieldsToATicket(t *testing.T) {
 	n.expect(late, "q b ")
 }
 
+func TestPopYieldsToATicketOnItsOtherKey(t *testing.T) {
+	n := newNodes(t)
+	oldest := n.run(do("blpop", "{q}urgent", "0"))
+	n.send(2, 1)
+	late := n.run(do("blpop", "{q}urgent", "q", "0"))
+	n.run(do("rpush", "q", "a", "b"))
+	n.run(do("rpush", "{q}urgent", "x"))
+	n.expect(oldest, "{q}urgent x ")
+	n.expect(late, "")
+	n.run(do("lpop", "q"))
+	n.send(2)
+	n.expect(late, "q b ")
+}
+
 func TestLostTicketHoldsNobodyBack(t *testing.T) {
 	for name, lose := range map[string]func(*nodes, *Request){
 		"cancelled": func(n *nodes, ticket *Request) {
