@@ -107,9 +107,8 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 	n.fence = standbynode.Fence{Host: n, Timeout: n.cfg.RequestTimeout}
 	n.accessStats = &accessStats{group: n.group, peers: h}
 	n.accesses = &accessReports{host: h, stats: n.accessStats, wake: make(chan struct{}, 1)}
-	execute := func(ctx context.Context, stage router.Batch) { n.executeStage(ctx, &stage) }
 	n.blocking = blocking.New(n.ctx, blocking.Config{
-		Execute: execute, Topology: n.Topology, Go: n.group.Start, Hold: new(n.Memory.NewTurn()).Hold,
+		Execute: n.executeStage, Topology: n.Topology, Go: n.group.Start, Hold: new(n.Memory.NewTurn()).Hold,
 	})
 	n.executor = executor.New(executor.Config{
 		Host:    executorHost{h, make(chan struct{}, computingLanes(n.cfg.MemoryBytes)), make(chan *executor.Lane)},

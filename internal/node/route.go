@@ -171,7 +171,7 @@ func (n *Node) dispatchFenced(ctx context.Context, batch *router.Batch) {
 func (n *Node) dispatch(ctx context.Context, batch *router.Batch) {
 	switch {
 	case blocking.Handles(batch):
-		n.blocking.Run(ctx, *batch)
+		n.blocking.Run(ctx, batch)
 	case batch.Atomic != nil, batch.Waits():
 		n.executeStage(ctx, batch)
 	default:

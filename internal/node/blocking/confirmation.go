@@ -56,7 +56,7 @@ func (h *Hub) startConfirmation(read command.Operation, now time.Duration) *conf
 	started := h.config.Go(func() {
 		defer close(c.done)
 		calls := []router.Call{{Operation: read}}
-		h.config.Execute(h.ctx, router.Batch{Mode: router.Forward, Calls: calls})
+		h.config.Execute(h.ctx, &router.Batch{Mode: router.Forward, Calls: calls})
 		c.record(&calls[0].Reply)
 	})
 	if !started {

@@ -32,7 +32,7 @@ var (
 // Config connects a [Hub] to its node.
 type Config struct {
 	// Execute fills in the replies of a batch. A blocking operation in one slot ends with ctx.
-	Execute  func(ctx context.Context, batch router.Batch)
+	Execute  func(ctx context.Context, batch *router.Batch)
 	Topology func() *router.Topology
 	// Go starts a goroutine. It returns false if the node is stopping.
 	Go func(func()) bool
@@ -75,7 +75,7 @@ func Handles(batch *router.Batch) bool {
 // Run executes a blocking command or stream read whose keys are in several slots, and fills in its reply. If one shard
 // has all keys, its leader executes the command as it does one on a single slot. When ctx ends, a blocked command is
 // answered as if it had timed out. An attempt in progress is completed first.
-func (h *Hub) Run(ctx context.Context, batch router.Batch) {
+func (h *Hub) Run(ctx context.Context, batch *router.Batch) {
 	call, topology := &batch.Calls[0], h.config.Topology()
 	if topology.Map == nil || topology.InOneShard(&call.Operation) {
 		began := clock.Monotonic()
@@ -87,7 +87,7 @@ func (h *Hub) Run(ctx context.Context, batch router.Batch) {
 		}
 		shortenTimeout(&call.Operation, clock.Monotonic()-began) // the shard was split
 	}
-	h.runAcrossShards(ctx, &batch)
+	h.runAcrossShards(ctx, batch)
 }
 
 // shortenTimeout deducts from the timeout of a blocking command the time for which it has waited already.
@@ -141,7 +141,7 @@ func (h *Hub) startWatch(w *watch) (stop func()) {
 	h.config.Go(func() {
 		defer stop()
 		calls := []router.Call{{Operation: h.watchOperation(w)}}
-		h.config.Execute(ctx, router.Batch{Mode: router.Forward, Calls: calls})
+		h.config.Execute(ctx, &router.Batch{Mode: router.Forward, Calls: calls})
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		h.mu.watchEnded(w, &calls[0].Reply)

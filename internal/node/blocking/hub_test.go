@@ -84,10 +84,10 @@ func inCluster(t *testing.T, test func(*testing.T, *cluster)) {
 
 func elapse(d time.Duration) { time.Sleep(d) } // virtual time
 
-func (c *cluster) execute(ctx context.Context, batch router.Batch) {
+func (c *cluster) execute(ctx context.Context, batch *router.Batch) {
 	elapse(roundTrip / 2)
 	defer elapse(roundTrip / 2)
-	led := c.awaitLeader(ctx, &batch)
+	led := c.awaitLeader(ctx, batch)
 	if !led {
 		batch.Refuse(katakv.Errorf(katakv.CodeClusterDown, "no leader"))
 		return
@@ -97,7 +97,7 @@ func (c *cluster) execute(ctx context.Context, batch router.Batch) {
 	c.operations += len(batch.Calls)
 	if batch.Atomic != nil {
 		host := routertest.Host{Store: c.store, View: c.topology}
-		host.NewExecutor().Submit(batch, func() {})
+		host.NewExecutor().Submit(*batch, func() {})
 		host.Run()
 		return
 	}
@@ -198,7 +198,7 @@ func (c *cluster) load() (operations, watches int) {
 
 func (c *cluster) run(ctx context.Context, line string) command.Reply {
 	calls := []router.Call{{Operation: c.parse(line)}}
-	c.hub.Run(ctx, router.Batch{Calls: calls})
+	c.hub.Run(ctx, &router.Batch{Calls: calls})
 	return calls[0].Reply
 }
 
@@ -268,7 +268,7 @@ func TestIdleConsumersRefreshRarely(t *testing.T) {
 		for range 2 {
 			c.run(t.Context(), fmt.Sprintf(line, "new", 1000))
 			calls := []router.Call{{Operation: c.parse("xinfo consumers t g")}}
-			if c.execute(t.Context(), router.Batch{Calls: calls}); !strings.Contains(show(calls[0].Reply), "new") {
+			if c.execute(t.Context(), &router.Batch{Calls: calls}); !strings.Contains(show(calls[0].Reply), "new") {
 				t.Errorf("got the consumers %s", show(calls[0].Reply))
 			}
 			c.write("xgroup delconsumer t g new")

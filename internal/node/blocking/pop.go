@@ -134,7 +134,7 @@ func (p pop) take(ctx context.Context, op command.Operation) {
 	} else {
 		batch.Atomic = &router.Atomic{}
 	}
-	p.hub.config.Execute(ctx, batch)
+	p.hub.config.Execute(ctx, &batch)
 	if batch.Atomic == nil && result.Reply.Kind == command.ReplyArray && len(result.Reply.Array) == 1 {
 		result.Reply = result.Reply.Array[0]
 	}

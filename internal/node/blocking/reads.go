@@ -26,7 +26,7 @@ func (h *Hub) executeEach(
 	for i := range operations {
 		batch.Calls[i].Operation = operations[i]
 	}
-	h.config.Execute(ctx, batch)
+	h.config.Execute(ctx, &batch)
 	for i := range batch.Calls {
 		call := &batch.Calls[i]
 		replies[i], served = call.Reply, appendServed(served, call.Served)
