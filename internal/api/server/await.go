@@ -92,7 +92,12 @@ func (r *request) makeRoomToBlock(op *command.Operation) bool {
 	if m := r.Topology.Map; m != nil {
 		copies = min(len(m.Nodes), maxCopies)
 	}
-	hasRoom := r.link.turn.Block(copies * max(op.MemoryBytes()-account.FreeBytes, 0))
+	bytes := copies * max(op.MemoryBytes()-account.FreeBytes, 0)
+	if r.push.Tracking().On() {
+		const deeperStackBytes = 8 << 10 // see runShallow
+		bytes += deeperStackBytes
+	}
+	hasRoom := r.link.turn.Block(bytes)
 	if hasRoom {
 		r.reader.shed()
 		r.w.shed()
@@ -212,6 +217,10 @@ func (w *blockingCall) run(ctx context.Context, r *request, batch *router.Batch)
 // runShallow is [submitter.runBatch] for a blocking command. It copies no batch, which keeps the stack of the waiting
 // client under 3 KiB. The runtime then shrinks it to 8 KiB, as [account.Turn.Block] expects.
 func (r *request) runShallow(ctx context.Context, batch *router.Batch) {
+	if r.push.Tracking().On() { // the submitter registers the keys
+		r.submitter.runBatch(ctx, batch)
+		return
+	}
 	admitted := r.submitter.admit(batch)
 	if !admitted {
 		return
