@@ -236,6 +236,8 @@ func (s *shard) try(args [][]byte) resp.Value {
 	r := &control.Request{Spec: spec, Args: args, W: resp.NewWriter(nil, resp.Protocol2), Topology: s.database.Topology}
 	if handler := fanout.Handlers[spec.FullName()]; handler != nil {
 		handler(s.database, r)
+	} else if spec.Name == "flushdb" { // the shard's part of the transaction
+		r.Reply(&s.database.Forward(keyspace.FlushRange(slot.All, false))[0].Reply)
 	} else if op, err := spec.Operation(args); !r.Failed(err) {
 		r.Reply(&s.database.Forward(op)[0].Reply)
 	}

@@ -129,7 +129,11 @@ func TestScriptsOverExpiringKeysFinish(t *testing.T) {
 					c.do("set", keyAt(i), "1", "px", ttl)
 				}
 			}
-			reply := lastReply(c, commands, writeBoth, effort{3, 50})
+			limit := effort{3, 50}
+			if strings.HasPrefix(name, "KEYS") { // any write conflicts with a listing, until it reserves the shards
+				limit.validations += 2
+			}
+			reply := lastReply(c, commands, writeBoth, limit)
 			live, at := reply.Array[0].Int, reply.Array[1].Int
 			if now, _ := c.ClusterTime(); at > now || live == 0 || live != manyKeys-(at-startTime)/interval {
 				t.Errorf("got %d live keys at %d ms, in a reply at %v", live, at-startTime, c.Now)

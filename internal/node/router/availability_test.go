@@ -26,11 +26,14 @@ type burst struct {
 	attempts map[txn.ID]bool
 }
 
+// incr is the command of a burst. The SETs of one shard would share a reply.
+func incr(key []byte) command.Operation { return command.New("incr", key) }
+
 func newBurst(t *testing.T) *burst {
 	b := &burst{harness: newHarness(t), attempts: make(map[txn.ID]bool)}
 	for i := range 8 {
 		first := b.key(katakv.ShardID(3-i%2), i)
-		b.members = append(b.members, b.startAtomic(&client{}, set(first), set(b.key(1, i))))
+		b.members = append(b.members, b.startAtomic(&client{}, incr(first), incr(b.key(1, i))))
 	}
 	return b
 }
@@ -283,7 +286,7 @@ func TestGroupMembersNeedARemotePrimarysLeader(t *testing.T) {
 	b := &burst{harness: newHarness(t), attempts: make(map[txn.ID]bool), silent: 3}
 	for i := range 8 {
 		first := b.key(katakv.ShardID(3-i%2), i)
-		b.members = append(b.members, b.startAtomic(&client{}, set(first), set(b.key(2, 8+i))))
+		b.members = append(b.members, b.startAtomic(&client{}, incr(first), incr(b.key(2, 8+i))))
 	}
 	b.run()
 	b.want(".+.+.+.+")
