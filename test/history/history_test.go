@@ -105,5 +105,5 @@ func isTransient(err error) bool {
 	if response, ok := errors.AsType[*httpError](err); ok {
 		return response.Status == http.StatusServiceUnavailable || response.Status == http.StatusGatewayTimeout
 	}
-	return errors.Is(err, errListingInterrupted)
+	return false
 }

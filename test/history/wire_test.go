@@ -234,9 +234,6 @@ func pairs(flat []any) (nested []any) {
 	return nested
 }
 
-// errListingInterrupted is how a listing ends if a leader moves after its first page.
-var errListingInterrupted = errors.New("the listing has ended with try-again")
-
 // list returns all keys.
 func list(addr string) ([]any, error) {
 	body, err := fetch(http.MethodGet, addr, "/v1/kv?values=false", nil)
@@ -246,18 +243,14 @@ func list(addr string) ([]any, error) {
 	var keys []any
 	for text := range bytes.Lines(body) {
 		var line struct {
-			Key   string
-			End   bool
-			Error struct{ Code string }
+			Key string
+			End bool
 		}
 		if err := json.Unmarshal(text, &line); err != nil {
 			return nil, err
 		}
 		if line.End {
 			return keys, nil
-		}
-		if line.Error.Code == "try-again" {
-			return nil, errListingInterrupted
 		}
 		keys = append(keys, line.Key)
 	}

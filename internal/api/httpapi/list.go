@@ -28,8 +28,9 @@ type scan struct {
 	held    share
 	// freshness is that of all pages so far.
 	freshness freshness
-	// snapshot, unless nil, is the state that all pages show.
-	snapshot *pinning.Snapshot
+	// snapshot, unless nil, is the state that all pages show. snapshotLost is set once later pages show other states.
+	snapshot     *pinning.Snapshot
+	snapshotLost bool
 }
 
 // lastLine ends every listing, unless the connection broke.
@@ -44,6 +45,8 @@ type lastLine struct {
 	AgeMs *int64 `json:"ageMs,omitempty"`
 	// Session is the session token after all pages.
 	Session string `json:"session,omitempty"`
+	// SnapshotLost says that the listing began on a snapshot of all shards, but that later pages are newer.
+	SnapshotLost bool `json:"snapshotLost,omitempty"`
 	// Error is why the listing stopped early; missing: it did not, or the limit was reached.
 	Error *Problem `json:"error,omitempty"`
 }
@@ -65,8 +68,8 @@ func (x *exchange) list() *Problem {
 	}
 	s := newScan(x, ask)
 	defer s.held.release() // releases the last page's share of the memory budget
-	defer func() { s.snapshot.Release() }()
-	if problem := s.begin(); problem != nil {
+	defer s.releaseSnapshot()
+	if problem := s.read(s.fetchFirst); problem != nil {
 		return problem
 	}
 	w.Header().Set("Content-Type", "application/x-ndjson")
@@ -83,7 +86,7 @@ func (x *exchange) list() *Problem {
 		if out.Flush() != nil || http.NewResponseController(w).Flush() != nil {
 			return nil // the client has gone
 		}
-		problem = s.read()
+		problem = s.read(s.fetchNext)
 		out = x.newWriter(&s.held)
 	}
 	if problem != nil {
@@ -125,25 +128,11 @@ func newScan(x *exchange, ask *listing) *scan {
 	return s
 }
 
-// begin reads the first page. A strong listing that may cover all shards in this response first takes their snapshot.
-func (s *scan) begin() *Problem {
-	x := s.exchange
-	isWhole := s.page.Next == 0 && s.last == katakv.SlotCount-1 && !s.listing.started
-	if isWhole && x.consistency.Level == katakv.LevelStrong {
-		snapshot, err := x.api.config.Pins.Take(x.r.Context(), pinning.Scope{})
-		if err != nil {
-			return problemOf(err)
-		}
-		s.snapshot = snapshot
-	}
-	return s.read()
-}
-
 func (s *scan) ended() bool { return s.page.Next > int(s.last) }
 
-// read fetches the next page of a key listing from its shard, if there is one, and charges a large page to the memory
-// budget. It checks the user's permission for each page, because a listing can last long.
-func (s *scan) read() *Problem {
+// read gets the next page of a key listing from fetch, if there is one, and charges a large page to the memory budget.
+// It checks the user's permission for each page, because a listing can last long.
+func (s *scan) read(fetch func() *command.Reply) *Problem {
 	s.page.Records = nil
 	s.held.release()
 	if s.ended() {
@@ -152,37 +141,64 @@ func (s *scan) read() *Problem {
 	if err := s.exchange.checkScan(); err != nil {
 		return problemOf(err)
 	}
-	ask := internode.Scan{Slot: katakv.Slot(s.page.Next), Start: s.page.Start, Prefix: s.prefix}
-	var call *router.Call
-	reply, problem := s.held.holdRead(s.exchange.r.Context(), func() *command.Reply {
-		call = s.exchange.executeOn(s.snapshot, ask.Operation())
-		return &call.Reply
-	})
+	reply, problem := s.held.holdRead(s.exchange.r.Context(), fetch)
 	if problem != nil {
 		return problem
 	}
-	if reply.Kind == command.ReplyError {
-		return problemOf(reply.Err)
-	}
-	page, err := internode.DecodePage(reply)
-	if err == nil && !s.advances(&page) {
-		err = command.ErrMalformed // otherwise the listing might never end
-	}
+	page, err := s.decode(reply, &s.page)
 	if err != nil {
-		return problemOf(katakv.Errorf(katakv.CodeInternal, "page of slot %d: %v", s.page.Next, err))
+		return problemOf(err)
 	}
 	s.page = page
-	s.freshness.add(&call.Served)
+	if s.ended() { // a slow client must not keep the pins
+		s.releaseSnapshot()
+	}
 	return nil
 }
 
-// advances reports whether the resume cursor in a newly read page is past the current one, so that the listing makes
-// progress.
-func (s *scan) advances(page *internode.Page) bool {
-	if page.Next == s.page.Next && s.exchange.database != 0 { // other databases sort their keys differently
-		return !bytes.Equal(page.Start, s.page.Start)
+// fetchNext fetches the page after the current one. If the snapshot is lost, the listing continues without it.
+func (s *scan) fetchNext() *command.Reply {
+	reply := s.fetchAfter(&s.page)
+	if !internode.IsPinLost(reply.Err) {
+		return reply
 	}
-	return page.Next > s.page.Next || page.Next == s.page.Next && bytes.Compare(page.Start, s.page.Start) > 0
+	s.releaseSnapshot()
+	s.snapshotLost = true
+	return s.fetchAfter(&s.page)
+}
+
+// fetchAfter asks one shard for the page that follows another.
+func (s *scan) fetchAfter(previous *internode.Page) *command.Reply {
+	ask := internode.Scan{Slot: katakv.Slot(previous.Next), Start: previous.Start, Prefix: s.prefix}
+	call := s.exchange.executeOn(s.snapshot, ask.Operation())
+	if call.Reply.Err == nil {
+		s.freshness.add(&call.Served)
+	}
+	return &call.Reply
+}
+
+// decode returns the page in a reply, which must follow the previous one, or the reply's error.
+func (s *scan) decode(reply *command.Reply, previous *internode.Page) (internode.Page, *katakv.Error) {
+	if reply.Kind == command.ReplyError {
+		return internode.Page{}, reply.Err
+	}
+	page, err := internode.DecodePage(reply)
+	if err == nil && !s.advances(previous, &page) {
+		err = command.ErrMalformed // otherwise the listing might never end
+	}
+	if err != nil {
+		return page, katakv.Errorf(katakv.CodeInternal, "page of slot %d: %v", previous.Next, err)
+	}
+	return page, nil
+}
+
+// advances reports whether the resume cursor in a newly read page is past the previous one, so that the listing makes
+// progress.
+func (s *scan) advances(previous, page *internode.Page) bool {
+	if page.Next == previous.Next && s.exchange.database != 0 { // other databases sort their keys differently
+		return !bytes.Equal(page.Start, previous.Start)
+	}
+	return page.Next > previous.Next || page.Next == previous.Next && bytes.Compare(page.Start, previous.Start) > 0
 }
 
 // write writes the records of the current page that match the pattern and that the user may read, one per line, up to
@@ -211,7 +227,9 @@ func (s *scan) write(out *bufio.Writer) {
 // with which to continue. It also has the session token, the weakest consistency level and greatest age of the pages,
 // and problem, if that has stopped the listing early.
 func (s *scan) finish(out *bufio.Writer, problem *Problem) {
-	line := lastLine{End: problem == nil && s.ended(), Error: problem, Session: s.exchange.token()}
+	line := lastLine{
+		End: problem == nil && s.ended(), Error: problem, Session: s.exchange.token(), SnapshotLost: s.snapshotLost,
+	}
 	s.freshness.describe(&line)
 	if !line.End {
 		line.Next = s.listing.nextLink(s.lastKey)

@@ -31,6 +31,8 @@ type listingLine struct {
 	AgeMs   int64           `json:"ageMs"`
 	Session string          `json:"session"`
 	Error   json.RawMessage `json:"error"`
+	// SnapshotLost makes no difference to a load: each key that existed throughout is listed once.
+	SnapshotLost bool `json:"snapshotLost"`
 }
 
 var errNotListing = errors.New("not a line of a listing, although the input began as one")
