@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -92,6 +93,8 @@ type Keyspace struct {
 	// private marks the keyspace of one call of [Keyspace.Provisional]. It has provisional, until a shard fails.
 	private     bool
 	provisional *router.Provisional
+	// awaiting counts the callers of [Keyspace.Current].
+	awaiting atomic.Int32
 
 	mu sync.Mutex
 	// exact has the counts that read whatever they must, and brief those that return an estimate instead. brief.latest
@@ -121,6 +124,8 @@ func (h *Hub) NewKeyspace(ranges func(*router.Topology) []ShardRange, ledOnly bo
 
 // Current returns an exact count that has started after the call. If that takes over currentWait, it returns Recent.
 func (k *Keyspace) Current(ctx context.Context) Count {
+	k.awaiting.Add(1) // first, so that each count which starts after asked sees it
+	defer k.awaiting.Add(-1)
 	asked := clock.Monotonic()
 	count := k.get(ctx, &k.exact, asked, true, currentWait)
 	if count.started < asked {
@@ -251,6 +256,7 @@ func (k *Keyspace) run(
 }
 
 // countExactly is askShards on one snapshot. While a shard is down there is none, and the others are counted singly.
+// A count in the background takes none either: it only refreshes the shards' caches, and must not pause writes.
 func (k *Keyspace) countExactly(
 	ctx context.Context, t *router.Topology, previous map[ShardRange]keycounts.Result,
 ) (results map[ShardRange]keycounts.Result, rest time.Duration) {
@@ -262,7 +268,8 @@ func (k *Keyspace) countExactly(
 	for _, r := range k.ranges(t) {
 		scope.Counted |= 1 << r.DB
 	}
-	isCounted := k.hub.cfg.HasLeaders() && k.hub.cfg.Pins.Read(ctx, scope, count) == nil
+	wantsSnapshot := k.awaiting.Load() > 0 && k.hub.cfg.HasLeaders()
+	isCounted := wantsSnapshot && k.hub.cfg.Pins.Read(ctx, scope, count) == nil
 	if !isCounted {
 		_ = count(nil) // only a snapshot can be lost
 	}

@@ -4,12 +4,14 @@ import (
 	"context"
 	"math"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/node/pinning"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -91,6 +93,27 @@ func wantRecent(t *testing.T, k *Keyspace, keys int64) {
 	if got != keys {
 		t.Fatalf("got %d keys, want %d", got, keys)
 	}
+}
+
+// Plain INFO starts counts in the background. Monitoring sends it all the time, and a snapshot can pause writes.
+func TestOnlyAwaitedCountsTakeSnapshots(t *testing.T) {
+	withKeyspace(t, func(t *testing.T, _ *countedShard, k *Keyspace) {
+		var wanted atomic.Bool
+		k.hub.cfg.Pins = pinning.New(t.Context(), pinning.Config{Topology: func() *router.Topology {
+			wanted.Store(true)
+			return k.hub.cfg.Shards.Topology()
+		}})
+		k.CountSoon()
+		synctest.Wait()
+		if wanted.Load() {
+			t.Error("a count in the background has asked for a snapshot")
+		}
+		time.Sleep(time.Second) // virtual time
+		k.Current(t.Context())
+		if !wanted.Load() {
+			t.Error("an awaited count has not asked for a snapshot")
+		}
+	})
 }
 
 // After a bulk load, a shard's first snapshot must sort the memtables.
