@@ -56,6 +56,7 @@ func TestPublishCountsAllNodes(t *testing.T) {
 	}
 	conn := dialPatiently(t, c.Nodes[0])
 	wantLast(t, conn, "[OK 1]", parse("MULTI; FLUSHALL; EVAL return(redis.call('spublish','counted','x')) 1 a; EXEC")...)
+	wantLast(t, conn, "[OK 2]", parse("MULTI; FLUSHALL; EVAL return(redis.call('publish','counted','x')) 1 a; EXEC")...)
 
 	_, err := conn.Do(t.Context(), "EVAL", "redis.call('publish', string.rep('c', 70000), 'x')", 0)
 	if err == nil || !strings.Contains(err.Error(), "channel name is limited") {

@@ -16,6 +16,9 @@ const (
 	// NoScriptLastSave rejects LASTSAVE in scripts, where it returned the present time. An older leader would get
 	// another reply when it executes a prepared participant again.
 	NoScriptLastSave katakv.FeatureLevel = 17
+	// RecordedReceivers stores the replies to PUBLISH in the scripts of a prepared participant, instead of answering 1.
+	// An older leader could not decode the participant.
+	RecordedReceivers katakv.FeatureLevel = 17
 	// ResumedSnapshots lets the sender of a Raft snapshot ask for the receiver's position, and continue there.
 	ResumedSnapshots katakv.FeatureLevel = 17
 	// NewPrimaryURL lets an operator change the URL of a standby that has data. An older node would forget which

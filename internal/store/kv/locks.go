@@ -34,6 +34,8 @@ type lockGuard struct {
 	inParticipant bool
 	// acquiring collects the keys that a participant uses during its trial run; nil at other times.
 	acquiring *locks.Lock
+	// receivers collects [locks.Trial.Receivers] during that run.
+	receivers []int
 	// passed is a reservation that the command is known to pass. Finding that out reads all its arguments.
 	passed txn.Reservation
 	// blocker is the lock because of which the last command was refused, and key the key that it wanted.

@@ -194,15 +194,25 @@ func overheadBytes(r *command.Reply) int {
 
 // CountSubscribers implements [command.Tx]. It returns the number of receivers for a message that a script publishes.
 func (t *tx) CountSubscribers(channel []byte, sharded bool, budget *command.MatchBudget) int {
+	// A participant runs twice, perhaps on two nodes, and must do the same both times. So its trial records the counts.
+	if t.meter.committed() && len(t.pending.trial.Receivers) > 0 {
+		trial := t.pending.trial
+		recorded := trial.Receivers[0]
+		trial.Receivers = trial.Receivers[1:]
+		return recorded
+	}
+	records := t.locks.acquiring != nil && t.FeatureLevel() >= feature.RecordedReceivers
 	switch {
 	case t.FeatureLevel() < trialSubscriberCounts || t.shard.Subscribers == nil:
 		return 0
-	case t.locks.inParticipant:
-		// A participant runs twice, perhaps on two nodes, and must do the same both times. Scripts stop publishing when
-		// they get zero, so assume a subscriber.
+	case t.locks.inParticipant && !records: // scripts stop publishing when they get zero, so assume a subscriber
 		return 1
 	}
-	return t.shard.Subscribers.CountSubscribers(channel, sharded, budget)
+	count := t.shard.Subscribers.CountSubscribers(channel, sharded, budget)
+	if records {
+		t.locks.receivers = append(t.locks.receivers, count)
+	}
+	return count
 }
 
 var (

@@ -113,6 +113,7 @@ func (it internodeTx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 	logged.Changes = it.countChanges(p, &mark, changes)
 	e.pending.endSavepoint(mark, false)
 	t.read.last, t.locks.acquiring = found{}, nil
+	logged.Receivers, t.locks.receivers = t.locks.receivers, nil
 	if t.refusal != nil {
 		return txn.ParticipantAnswer{}
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
@@ -82,6 +83,31 @@ func TestScriptIsAppliedInTheRoleOfItsTrial(t *testing.T) {
 	p.m.Standby = true
 	p.commitAtLevel(katakv.MaxFeatureLevel)
 	p.want("after a demotion", `"1"`, get("a"))
+}
+
+// subscribersPerByte has so many subscribers for each byte of a channel's name.
+type subscribersPerByte struct {
+	command.Subscriptions
+	count int
+}
+
+func (s subscribersPerByte) CountSubscribers(channel []byte, _ bool, _ *command.MatchBudget) int {
+	return s.count * len(channel)
+}
+
+func TestScriptIsAppliedWithTheReceiversOfItsTrial(t *testing.T) {
+	const code = "assert(redis.call('publish', 'x', '') == %d and redis.call('publish', 'xy', '') == %d)"
+	for level, script := range map[katakv.FeatureLevel]string{
+		feature.RecordedReceivers - 1: fmt.Sprintf(code, 1, 1),
+		feature.RecordedReceivers:     fmt.Sprintf(code, 200, 400),
+	} {
+		p := newPlace(t)
+		p.m.Subscribers = subscribersPerByte{count: 200}
+		p.prepareScript(level, script)
+		p.m.Subscribers = subscribersPerByte{}
+		p.commitAtLevel(katakv.MaxFeatureLevel)
+		p.want(fmt.Sprint("prepared at ", level), `"1"`, get("a"))
+	}
 }
 
 // Releases up to 0.9.0 only stored that the level was at least 12.

@@ -65,6 +65,8 @@ type Trial struct {
 	Bloom    placement.BloomDefaults
 	// Levels are the feature levels at which the trial may have run. Levels change the results of some commands.
 	Levels Levels
+	// Receivers has the number of subscribers for each message that a script has published, in order.
+	Receivers []int
 }
 
 // Levels is a range of feature levels. A trial has one level, but releases up to 0.9.0 did not store which.
@@ -104,9 +106,10 @@ func levelsOf(changes uint64) Levels {
 //	index, position, time, random, max value, primary, changes, repeats, first slot, last slot, databases (uvarints)
 //	number of locked keys (uvarint), the hash of each (u32)
 //	with bloomMark: the bits of the error rate, the initial size, and the expansion plus 1 (uvarints)
+//	with receiversMark: the number of messages, and the receivers of each (uvarints)
 //	operation, see package command
 //
-// The high bits of changes hold trialLevelMark, bloomMark and the feature level of the trial.
+// The high bits of changes hold trialLevelMark, bloomMark, receiversMark and the feature level of the trial.
 type Prepared struct {
 	Trial
 	Primary katakv.Slot
@@ -129,6 +132,8 @@ const (
 	bloomMark = 1 << 35
 	// levelShift is the position of the byte in a nonzero count that holds the feature level of the trial.
 	levelShift = 36
+	// receiversMark is the bit above that byte which says that [Trial.Receivers] is stored.
+	receiversMark = 1 << 44
 )
 
 // Encode returns the record that a shard stores when it prepares its participant of a cross-shard transaction. The
@@ -147,6 +152,9 @@ func (p *Prepared) Encode(op *command.Operation) []byte {
 	if p.Bloom != (placement.BloomDefaults{}) {
 		changes |= bloomMark
 	}
+	if changes > 0 && len(p.Receivers) > 0 {
+		changes |= receiversMark
+	}
 	data := append(make([]byte, 0, 64+4*len(l.keys)+op.Bytes()), preparedVersion)
 	data = layout.AppendUvarints(data,
 		uint64(p.Index), uint64(p.Position), uint64(p.Time), p.Random, uint64(p.MaxValue), uint64(p.Primary),
@@ -158,6 +166,12 @@ func (p *Prepared) Encode(op *command.Operation) []byte {
 	if changes&bloomMark != 0 {
 		data = layout.AppendUvarints(data,
 			math.Float64bits(float64(p.Bloom.ErrorRate)), uint64(p.Bloom.InitialSize), uint64(p.Bloom.Expansion+1))
+	}
+	if changes&receiversMark != 0 {
+		data = binary.AppendUvarint(data, uint64(len(p.Receivers)))
+		for _, n := range p.Receivers {
+			data = binary.AppendUvarint(data, uint64(n))
+		}
 	}
 	return command.AppendOperation(data, op)
 }
@@ -187,6 +201,12 @@ func DecodePrepared(key, data []byte) (p Prepared, err error) {
 		p.Bloom.ErrorRate = placement.BloomErrorRate(math.Float64frombits(r.Uvarint(any64)))
 		p.Bloom.InitialSize = placement.BloomInitialSize(r.Uvarint(math.MaxInt32))
 		p.Bloom.Expansion = placement.BloomExpansion(r.Uvarint(math.MaxInt32)) - 1
+	}
+	if changes&receiversMark != 0 {
+		p.Receivers = make([]int, r.Uvarint(uint64(len(data))))
+		for i := range p.Receivers {
+			p.Receivers[i] = int(r.Uvarint(math.MaxInt))
+		}
 	}
 	if r.Failed {
 		return p, errPreparedFormat
