@@ -151,7 +151,10 @@ func (n *Node) executeStage(ctx context.Context, stage *router.Batch) {
 		n.submitToExecutor(ctx, stage)
 		return
 	}
-	err := executor.DivideLarge(stage, topology)
+	err := n.awaitFlushedShards(ctx, stage, topology)
+	if err == nil {
+		err = executor.DivideLarge(stage, topology)
+	}
 	if err != nil {
 		stage.Refuse(err)
 		return

@@ -3,6 +3,7 @@ package e2e
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/test/harness"
 )
@@ -109,6 +111,53 @@ func TestFlushIsAtomic(t *testing.T) {
 	clients.stop()
 }
 
+// TestFlushLocksNothingDuringAnOutage checks that a flush which cannot reach one shard logs no participant on another.
+func TestFlushLocksNothingDuringAnOutage(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, localcluster.Options{Shards: 3, Replicas: 1, ServeArgs: []string{"--request-timeout", "1s"}})
+	home := masters(t, c)[c.Nodes[0].Cluster]
+	key, conn := slot.Range{First: home, Last: home}.Key("kept"), harness.Dial(t, c.Nodes[0].Plain)
+	harness.Do(t, conn, "SET", key, "x")
+	appliedIndex := func() int64 {
+		if harness.Do(t, conn, "GET", key).IsNull() {
+			t.Fatal("the flush has deleted a key")
+		}
+		return harness.Do(t, conn, "KATA", "LAST").Elems[3].Int
+	}
+	check(t, c.Nodes[2].Kill())
+	harness.Eventually(t, func() error { // a shard also logs entries of its own
+		before := appliedIndex()
+		_, err := conn.Do(t.Context(), "FLUSHALL")
+		if err == nil || !strings.Contains(err.Error(), "CLUSTERDOWN") {
+			return fmt.Errorf("got %w, want CLUSTERDOWN", err)
+		}
+		if after := appliedIndex(); after != before {
+			return fmt.Errorf("the log has grown from %d to %d", before, after)
+		}
+		return nil
+	})
+}
+
+// TestSlowListingSurvivesLeaderMoves reads a listing that exceeds the sockets' buffers only after all leaders have moved.
+func TestSlowListingSurvivesLeaderMoves(t *testing.T) {
+	t.Parallel()
+	const keys = 200
+	c := harness.Start(t, localcluster.Options{Nodes: 2, Replicas: 2, Shards: clusterPortShards})
+	leadAll(t, c, c.Nodes[0])
+	(&harness.Bulk{Count: keys, ValueBytes: 64 << 10, Prefix: "key:"}).Write(t, c.Nodes[0])
+	answer, err := http.Get("http://" + c.Nodes[0].HTTP + "/v1/kv")
+	check(t, err)
+	defer answer.Body.Close()
+	leadAll(t, c, c.Nodes[1])
+	body, err := io.ReadAll(answer.Body)
+	check(t, err)
+	lines := slices.Collect(bytes.Lines(body))
+	last := string(lines[len(lines)-1])
+	if len(lines) != keys+1 || !strings.Contains(last, `"end":true`) || !strings.Contains(last, `"snapshotLost":true`) {
+		t.Errorf("got %d records and %.300s, want %d and an end without the snapshot", len(lines)-1, last, keys)
+	}
+}
+
 // movingKeys is how many keys startMovers keeps in database 0.
 const movingKeys = 4
 
@@ -155,8 +204,8 @@ func TestListingsSeeOneSnapshot(t *testing.T) {
 	clients.start(samePipeline([]any{"KEYS", "moving:*"}), wantCount(lengthOf, movingKeys, movingKeys))
 	clients.start(samePipeline([]any{"SCAN", 0, "COUNT", 100}), wantCount(scanned, movingKeys, movingKeys))
 	clients.start(samePipeline([]any{"INFO", "keyspace"}), wantCount(reported, movingKeys, movingKeys))
-	for range 20 {
-		answer, err := harness.HTTPDo(http.MethodGet, c.Nodes[1].HTTP, "/v1/kv", nil)
+	for round := range 20 {
+		answer, err := harness.HTTPDo(http.MethodGet, c.Nodes[1].HTTP, []string{"/v1/kv", "/v1/kv?limit=9"}[round%2], nil)
 		if err != nil || bytes.Count(answer.Body, []byte("moving:")) != movingKeys {
 			t.Fatalf("got the listing %s (%v), want %d keys", answer.Body, err, movingKeys)
 		}
