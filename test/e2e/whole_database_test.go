@@ -122,7 +122,7 @@ func TestFlushLocksNothingDuringAnOutage(t *testing.T) {
 		if harness.Do(t, conn, "GET", key).IsNull() {
 			t.Fatal("the flush has deleted a key")
 		}
-		return harness.Do(t, conn, "KATA", "LAST").Elems[3].Int
+		return harness.Do(t, conn, "KATA", "LAST").Elems[0].Elems[3].Int
 	}
 	check(t, c.Nodes[2].Kill())
 	harness.Eventually(t, func() error { // a shard also logs entries of its own
