@@ -161,6 +161,9 @@ func (d Database) atOneMoment(slots slot.Range, counts bool, read func(Database)
 	return err
 }
 
+// spansShards reports whether a read of the slots may need several shards.
+func (d Database) spansShards(slots slot.Range) bool { return slots.Len() > 1 && d.Topology.Sharded() }
+
 var errNotPinned = katakv.Errorf(katakv.CodeTryAgain, "the snapshot lacks a shard: retry")
 
 // forwardPage is Forward for one operation that returns a page of keys.

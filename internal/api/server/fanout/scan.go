@@ -68,7 +68,8 @@ func (d Database) scan(r *control.Request) {
 	page, err := d.scanPage(o)
 	// A scan that ends in its first call shows one moment in Redis. Longer scans do not, and so need no snapshot.
 	isWhole := err == nil && o.Cursor == 0 && o.NameCursor == 0 && page.Next == keyspace.ScanEnd
-	if slots := d.slotsOf(o.Pattern); isWhole && slots.Len() > 1 {
+	slots := d.slotsOf(o.Pattern)
+	if isWhole && d.spansShards(slots) {
 		err = d.atOneMoment(slots, false, func(d Database) (err *katakv.Error) {
 			page, err = d.scanPage(o)
 			return err
@@ -156,7 +157,7 @@ func (d Database) randomKey(r *control.Request) {
 		key, found, err = d.scanRandomKey(random)
 	}
 	// Any key that was found is a valid reply. But a key that moves between shards may have evaded the scan.
-	if !found && err == nil && d.Number == 0 {
+	if !found && err == nil && d.spansShards(d.slotsOf(nil)) {
 		err = d.atOneMoment(slot.All, false, func(d Database) (err *katakv.Error) {
 			key, found, err = d.scanRandomKey(random)
 			return err
