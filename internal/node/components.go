@@ -96,7 +96,7 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 	n.PubSub = channels.NewBroker(h, boot, n.cfg.Account.Reads/retainedPublicationsShare)
 	n.Search = queries.New(n.ctx, queries.Config{
 		Topology: n.Topology, Execute: uncounted{n}.Run, Engine: h.Engine, Random: newSeed, Memory: &n.Memory.LongReads,
-		Indexer: func() *indexer.Indexer { return n.backend.Load().indexes.Indexer },
+		Indexer: func() *indexer.Indexer { return n.backend.Load().indexes.Indexer }, Pins: n.Pins,
 	})
 	n.scripts = scriptsource.New(n, n.Search, n.cfg.ScriptCacheBytes)
 	n.scripts.Connect(n.Activity, h)

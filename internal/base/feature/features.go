@@ -32,7 +32,8 @@ const (
 	MarkedKeyEvents katakv.FeatureLevel = 17
 	// PinnedLeaders lets the cluster map record the leader that an operator has chosen for a shard.
 	PinnedLeaders katakv.FeatureLevel = 17
-	// SnapshotReads lets a listing pin the states of several shards, and read them as one snapshot.
+	// SnapshotReads lets a listing pin the states of several shards, and read them as one snapshot. It also lets a
+	// search check that it sees no part of a transaction.
 	SnapshotReads katakv.FeatureLevel = 17
 	// WaitTickets lets a node hold the places of its blocked clients at the leaders of their keys.
 	WaitTickets katakv.FeatureLevel = 17

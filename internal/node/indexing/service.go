@@ -75,7 +75,7 @@ func Open(cfg Config) (_ *Service, err error) {
 		Engine: cfg.Engine, Files: s.files, Peers: s.peers, MemoryBytes: int(cfg.MemoryBytes / heapShare),
 		Now: clock.Monotonic, Wake: s.notify, Resume: cfg.Resume, DocumentBytes: cfg.DocumentBytes,
 		Reserve:      stepMemory{cfg.Account, make(semaphore.Semaphore, 1)}.reserve,
-		NewStateLock: func() indexer.StateLock { return make(semaphore.Semaphore, 1) },
+		NewStateLock: func() indexer.StateLock { return &stateLock{} },
 		Warn: func(err error) {
 			if errors.Is(err, segment.ErrDamaged) {
 				cfg.Logger.Error("a search index file is damaged and will be replaced: check the disk", "error", err)

@@ -114,7 +114,7 @@ func (f *fixture) writeText(text string, keys ...int) {
 
 func (f *fixture) count() (documents int, err error) {
 	debug.SetPanicOnFault(true)
-	err = f.Read(1, f.index, func() bool { return true }, func(v *indexer.View, goOn func() bool) error {
+	err = f.Read(1, f.index, func() bool { return true }, nil, func(v *indexer.View, goOn func() bool) error {
 		for _, s := range v.Segments {
 			if _, found := s.Find(s.Key(0)); !found || !goOn() {
 				return errors.New("a segment lacks its first key")
@@ -178,7 +178,7 @@ func (f *fixture) damageFiles(documents int, damage func(name string) error) {
 	}
 	f.await(documents)
 	clock.Poll(f.t.Context(), time.Millisecond, func() (merged bool) { // or a merge would replace the files
-		must(f.t, f.Read(1, f.index, func() bool { return true }, func(v *indexer.View, _ func() bool) error {
+		must(f.t, f.Read(1, f.index, func() bool { return true }, nil, func(v *indexer.View, _ func() bool) error {
 			merged = !v.Pending()
 			return nil
 		}))
@@ -235,9 +235,9 @@ func TestWaitingQueryCanTimeOut(t *testing.T) {
 	ignore := func(*indexer.View, func() bool) error { return nil }
 	var second error
 	must(t, f.Read(1, f.index, func() bool {
-		second = f.Read(1, f.index, func() bool { return false }, ignore)
+		second = f.Read(1, f.index, func() bool { return false }, nil, ignore)
 		return true
-	}, ignore))
+	}, nil, ignore))
 	if second == nil {
 		t.Error("the second query did not give up")
 	}

@@ -53,6 +53,13 @@ type Scope struct {
 	LedOnly bool
 	// Counted has a bit for each database whose keys will be counted.
 	Counted uint32
+	// searchHold, unless zero, asks for a hold of participants with this time limit, instead of pins.
+	searchHold time.Duration
+}
+
+// sharesWith reports whether one snapshot can serve both scopes.
+func (s Scope) sharesWith(other Scope) bool {
+	return s.LedOnly == other.LedOnly && (s.searchHold == 0) == (other.searchHold == 0)
 }
 
 // Service takes the snapshots of one node. A nil Service takes none.
@@ -103,6 +110,11 @@ func (s *Service) Take(ctx context.Context, scope Scope) (*Snapshot, *katakv.Err
 	if !s.isNeeded(scope) {
 		return nil, nil
 	}
+	return s.await(ctx, scope)
+}
+
+// await returns the next snapshot of a scope.
+func (s *Service) await(ctx context.Context, scope Scope) (*Snapshot, *katakv.Error) {
 	snapshot := s.join(scope)
 	err := errCanceled
 	select {
@@ -131,7 +143,7 @@ func (s *Service) isNeeded(scope Scope) bool {
 func (s *Service) join(scope Scope) *Snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	at := slices.IndexFunc(s.wanted, func(w *Snapshot) bool { return w.scope.LedOnly == scope.LedOnly })
+	at := slices.IndexFunc(s.wanted, func(w *Snapshot) bool { return w.scope.sharesWith(scope) })
 	if at < 0 {
 		at = len(s.wanted)
 		s.wanted = append(s.wanted, &Snapshot{
@@ -141,6 +153,7 @@ func (s *Service) join(scope Scope) *Snapshot {
 	snapshot := s.wanted[at]
 	snapshot.users++
 	snapshot.scope.Counted |= scope.Counted
+	snapshot.scope.searchHold = max(snapshot.scope.searchHold, scope.searchHold)
 	if !s.running {
 		s.running = s.cfg.Go(s.run)
 	}
@@ -154,9 +167,15 @@ func (s *Service) run() {
 		if rest > 0 {
 			clock.SleepUnless(s.ctx.Done(), rest)
 		}
-		snapshot := s.next()
-		snapshot.err = s.take(snapshot)
-		close(snapshot.taken)
+		snapshot, callers := s.next()
+		switch {
+		case callers == 0: // all have given up
+		case snapshot.scope.searchHold != 0:
+			s.holdForSearches(snapshot, callers)
+		default:
+			snapshot.err = s.take(snapshot)
+			close(snapshot.taken)
+		}
 		snapshot.Release()
 	}
 }
@@ -169,13 +188,13 @@ func (s *Service) hasWork() bool {
 	return s.running
 }
 
-// next closes the oldest wanted snapshot to further users, and returns it.
-func (s *Service) next() *Snapshot {
+// next closes the oldest wanted snapshot to further users, and returns it with the number of its callers.
+func (s *Service) next() (*Snapshot, int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	snapshot := s.wanted[0]
 	s.wanted = slices.Delete(s.wanted, 0, 1)
-	return snapshot
+	return snapshot, snapshot.users - 1 // the service is a user too
 }
 
 // take makes attempts until one succeeds. Every other one has no hold. It costs writers nothing, and it waits for any
@@ -186,14 +205,14 @@ func (s *Service) take(snapshot *Snapshot) *katakv.Error {
 		first = 1
 	}
 	for number := first; number < maxAttempts; number++ {
-		s.lastID++
-		a := &attempt{service: s, id: s.lastID, topology: s.cfg.Topology()}
+		a := s.newAttempt()
 		if number%2 == 1 {
-			a.hold = min(firstHold<<(number/2), internode.MaxPinHold)
+			a.hold = holdAfter(number / 2)
 		}
 		began := clock.Monotonic()
 		verdict, err := a.run(snapshot.scope)
-		if verdict == internode.PinCurrentByHold {
+		mayHaveDelayed := a.hold != 0 && verdict != internode.PinCurrent
+		if mayHaveDelayed {
 			s.restAfter(began, len(a.topology.Map.Nodes))
 		}
 		if verdict != internode.PinOutdated {
@@ -207,6 +226,11 @@ func (s *Service) take(snapshot *Snapshot) *katakv.Error {
 		}
 	}
 	return errUnsteady
+}
+
+func (s *Service) newAttempt() *attempt {
+	s.lastID = max(s.lastID+1, 1) // to a search, zero means no hold
+	return &attempt{service: s, id: s.lastID, topology: s.cfg.Topology()}
 }
 
 // restAfter delays the next snapshot after one that has held writes. The rest grows with the number of nodes, so that

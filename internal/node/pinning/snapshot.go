@@ -81,6 +81,8 @@ type attempt struct {
 	id       uint64
 	topology *router.Topology
 	hold     time.Duration
+	// searches, unless zero, is the number of searches for which the attempt only holds participants.
+	searches uint32
 	// pins are the replies of the shards, in slot order. time is the latest of their times.
 	pins []internode.Pinned
 	time int64
@@ -145,7 +147,10 @@ func (a *attempt) pin(scope Scope) (complete bool, failure *katakv.Error) {
 		operations := make([]command.Operation, len(wanted))
 		for i, first := range wanted {
 			step := internode.PinStep{Action: internode.TakePin, Slot: first, ID: a.id, Hold: a.hold}
-			step.Counted = scope.Counted
+			step.Counted, step.Searches = scope.Counted, a.searches
+			if a.searches > 0 {
+				step.Action = internode.HoldParticipants
+			}
 			operations[i] = step.Operation()
 		}
 		var rest []katakv.Slot

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/account"
+	"github.com/katakv/katakv/internal/store/search"
 )
 
 const (
@@ -46,4 +47,24 @@ func (l *loan) awaitDenied(ctx context.Context) bool {
 	l.denied = 0
 	l.memory.Release()
 	return l.memory.Resize(ctx, wanted, loanPatience) == nil
+}
+
+// heldTask is a task for which transactions were held back. It keeps its view while it waits for memory, because they
+// would overtake another one.
+type heldTask struct {
+	*task
+	loan    *loan
+	holding *search.Holding
+}
+
+// Run implements [gather.Scheduler].
+func (t heldTask) Run(work func()) {
+	for {
+		t.task.Run(work)
+		t.leaveClass()
+		if !t.loan.awaitDenied(t.ctx) || !t.wanted() {
+			return
+		}
+		*t.holding = search.Holding{Reserve: t.loan.reserve}
+	}
 }

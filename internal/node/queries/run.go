@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -59,14 +60,22 @@ func (s *Service) Shards(database uint8) int {
 
 // Run executes a search request on an index from Lookup, by scatter-gather over the shards, and leaves the result in
 // request. It takes as many rounds as [gather.Gather] asks for, including retries. Each round sees every write that was
-// acknowledged before. The error is a [katakv.Error], such as [definitions.ErrChanged], or a [gather.Building].
+// acknowledged before, and no part of a transaction if [search.Request.Atomic] says so. The error is a [katakv.Error],
+// such as [definitions.ErrChanged], or a [gather.Building].
 func (s *Service) Run(ctx context.Context, ix *schema.Index, request *search.Request, o Options) error {
 	o.Timeout = cmp.Or(o.Timeout, search.DefaultTimeout)
 	c := &caller{o, ctx, clock.Monotonic()}
 	s.running.Add(1)
 	defer s.running.Add(-1)
 	g := gather.Gather{Index: ix, Request: request, Timeout: o.Timeout, BuildWait: cmp.Or(o.BuildWait, o.Timeout)}
+	if s.cfg.Topology().Map.FeatureLevel >= feature.SnapshotReads {
+		g.Settled = &s.settled
+	}
 	for {
+		held, err := s.holdIfNeeded(c, &g)
+		if err != nil {
+			return err
+		}
 		operations, err := g.Next(s.cfg.Topology().Map, c.elapsed())
 		if err != nil || operations == nil {
 			return err
@@ -74,7 +83,7 @@ func (s *Service) Run(ctx context.Context, ix *schema.Index, request *search.Req
 		if c.canceled() || s.ctx.Err() != nil {
 			return errCanceled
 		}
-		pause, err := g.Receive(s.execute(c, request, operations))
+		pause, err := g.Receive(s.execute(c, request, operations, held))
 		if err != nil {
 			return err
 		}
@@ -86,8 +95,11 @@ func (s *Service) Run(ctx context.Context, ix *schema.Index, request *search.Req
 
 // execute sends one round of a search to the shards, and returns their replies in the order of the operations. Remote
 // shards are queried through the router, concurrently. For a shard that this node leads, it sends only a read barrier,
-// which usually needs neither the router nor a core, and then searches the local index itself.
-func (s *Service) execute(c *caller, request *search.Request, operations []command.Operation) []command.Reply {
+// which usually needs neither the router nor a core, and then searches the local index itself. held says that
+// transactions wait until all shards have taken their views.
+func (s *Service) execute(
+	c *caller, request *search.Request, operations []command.Operation, held bool,
+) []command.Reply {
 	t, replies := s.cfg.Topology(), make([]command.Reply, len(operations))
 	var local, remote []int
 	for i := range operations {
@@ -120,7 +132,11 @@ func (s *Service) execute(c *caller, request *search.Request, operations []comma
 	}
 	barriers := run(local, func(op command.Operation) command.Operation { return internode.SearchBarrier(op.Slot()) })
 	// Extra goroutines use only the CPUs that concurrent searches leave idle.
-	inParallel(len(local), s.cpu.processors-int(s.running.Load()), func(i int) {
+	helpers := s.cpu.processors - int(s.running.Load())
+	if held {
+		helpers = len(local) // no view may wait for the search of another shard
+	}
+	inParallel(len(local), helpers, func(i int) {
 		switch b, at := &barriers[i], local[i]; {
 		case b.Reply.Err != nil:
 		case b.Served.Node != t.Self, c.Gone(): // the first means that the leader has moved
@@ -174,6 +190,11 @@ func (s *Service) answer(
 	if !ok {
 		return command.ErrorReply(katakv.Errorf(katakv.CodeInternal, "malformed search request"))
 	}
+	task.Search, task.Queries = request, &s.queries
+	if task.Hold != 0 {
+		finish := s.leaveHoldOnCapture(&task)
+		defer finish()
+	}
 	ix := s.defined.Load().ByID(request.Index)
 	if ix == nil {
 		c, err := s.Catalog(s.ctx)
@@ -185,11 +206,10 @@ func (s *Service) answer(
 		s.define()
 		ix = c.ByID(request.Index)
 	}
-	task.Search, task.Queries = request, &s.queries
 	borrowed, begun := loan{memory: memory}, clock.Monotonic()
 	for {
 		task.Holding = &search.Holding{Reserve: borrowed.reserve}
-		r = s.schedule(&task, ix, gone)
+		r = s.schedule(&task, ix, &borrowed, gone)
 		if !borrowed.awaitDenied(s.ctx) || gone() {
 			return r
 		}
@@ -198,11 +218,14 @@ func (s *Service) answer(
 }
 
 // schedule runs a task once the scheduler admits it.
-func (s *Service) schedule(task *gather.Task, ix *schema.Index, gone func() bool) command.Reply {
+func (s *Service) schedule(task *gather.Task, ix *schema.Index, borrowed *loan, gone func() bool) command.Reply {
 	t := s.cpu.admit(s.ctx, task.Timeout, gone)
 	if t == nil {
 		return gather.Unavailable()
 	}
 	defer t.end()
+	if task.Hold != 0 {
+		return gather.Answer(task, ix, s.cfg.Indexer(), heldTask{t, borrowed, task.Holding})
+	}
 	return gather.Answer(task, ix, s.cfg.Indexer(), t)
 }

@@ -78,9 +78,16 @@ func (s *scheduler) admit(ctx context.Context, timeout time.Duration, gone func(
 }
 
 func (t *task) end() {
-	if <-t.tasks; t.class != nil {
+	<-t.tasks
+	t.leaveClass()
+}
+
+// leaveClass must be called when the task has no intermediate results any more.
+func (t *task) leaveClass() {
+	if t.class != nil {
 		<-t.class
 	}
+	t.class, t.slices = nil, 0
 }
 
 // Run implements [gather.Scheduler]: it calls work once a CPU is free for the search's first time slice. If the task

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/doze"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/node/pinning"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command/internode"
@@ -33,6 +34,7 @@ type Config struct {
 	// Engine and Indexer are called only once the node has a cluster map.
 	Engine  func() engine.Engine
 	Indexer func() *indexer.Indexer
+	Pins    *pinning.Service
 	// Memory is for what the tasks of this node's shards hold.
 	Memory *account.Budget
 	// Random returns numbers that do not repeat in any process.
@@ -60,6 +62,7 @@ type Service struct {
 	defined  atomic.Pointer[definitions.Catalog]
 
 	queries search.QueryCache
+	settled settledIndexes
 	gossip  atomic.Pointer[wire.Indexes]
 	running atomic.Int64 // calls of Run
 }
@@ -67,6 +70,7 @@ type Service struct {
 // New returns a service that works until ctx ends.
 func New(ctx context.Context, cfg Config) *Service {
 	s := &Service{ctx: ctx, cfg: cfg, cpu: newScheduler()}
+	s.settled.byShard = make(map[katakv.Slot]katakv.Index)
 	s.catalog.Store(&definitions.Catalog{})
 	s.defined.Store(&definitions.Catalog{})
 	s.gossip.Store(&wire.Indexes{})

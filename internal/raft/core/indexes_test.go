@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv/dirtykeys"
 )
@@ -20,6 +21,7 @@ type laggingIndexes struct{ backlogged bool }
 var indexedKeys = dirtykeys.NewFilter([]dirtykeys.Scope{{ID: 1, Prefixes: []string{"{a}doc"}}})
 
 func (*laggingIndexes) Filter() *dirtykeys.Filter               { return indexedKeys }
+func (*laggingIndexes) Transacting(*dirtykeys.Report)           {}
 func (*laggingIndexes) Recorded(*dirtykeys.Report) katakv.Index { return 0 }
 func (*laggingIndexes) ReplicasChanged()                        {}
 func (x *laggingIndexes) Backlogged(katakv.ShardID) bool        { return x.backlogged }
@@ -112,6 +114,30 @@ func TestIndexBacklogDelaysOnlyIndexedKeys(t *testing.T) {
 	got = passes(parsed("incr {a}n", "exists {a}doc:prepared {a}doc:4 {a}doc:6 {a}doc:7"))
 	if got[0].Int != 8 || got[1].Int != 4 {
 		t.Errorf("in the end: got %+v", got)
+	}
+}
+
+// Otherwise its transaction would keep its locks on other shards, whose holds wait for those.
+func TestHoldRefusesParticipantThatWaitsForIndexes(t *testing.T) {
+	for _, hold := range []internode.PinStep{
+		{Action: internode.TakePin, Hold: time.Second},
+		{Action: internode.HoldParticipants, Hold: time.Second, Searches: 1},
+	} {
+		h := newHarness(t, 1, 1, func(cfg *core.Config) { cfg.Indexes = &laggingIndexes{backlogged: true} })
+		c, m := h.cores[0], *h.m
+		m.Epoch++
+		c.SetMap(&m)
+		h.elect()
+		submit := func(op command.Operation) {
+			c.Submit(&replica.Request{Shard: 1, Operations: []command.Operation{op}})
+			h.settle()
+		}
+		p := txn.Participant{Transaction: txn.ID{Node: 1}, Slots: []katakv.Slot{0}, Commands: parsed("hset {a}doc f 1")}
+		submit(p.Operation())
+		h.take(0)
+		submit(hold.Operation())
+		h.take(2)
+		submit(internode.PinStep{Action: internode.ReleasePin}.Operation())
 	}
 }
 

@@ -27,8 +27,11 @@ func (w *writePath) backpressure() (admits func(*Request) bool) {
 	switch {
 	case w.throttle.exhausted():
 		return func(req *Request) bool { return !req.Writes() || req.EndsTransactions() }
-	case w.pins.holding():
-		return func(req *Request) bool { return passesHold(req) && !req.indexed }
+	// A hold also refuses the participants that wait for the indexes, or they would keep their locks on other shards.
+	case w.pins.holdsWrites():
+		return passesHold
+	case w.backlog() != nil && w.pins.holdsParticipants():
+		return func(req *Request) bool { return !req.indexed || passesHold(req) }
 	case w.backlog() != nil:
 		return func(req *Request) bool { return !req.indexed }
 	}

@@ -111,7 +111,7 @@ func (w *writePath) comparedClocks() bool {
 func (w *writePath) deletionDue() bool {
 	return w.mayEvaluate() && !w.raft.refusing && len(w.proposals.queue)+len(w.proposals.numbered) == 0 &&
 		w.evaluator.DeletionDue(w.clocks.keys.next(w.cfg.now())) && !w.throttle.exhausted() &&
-		w.raft.hearsMajority(w.cfg.silent) && !w.pins.holding()
+		w.raft.hearsMajority(w.cfg.silent) && !w.pins.holdsWrites()
 }
 
 // endEvaluating discards the effects of this leadership's proposals, which may never be applied. It is also called when
@@ -200,7 +200,7 @@ func (w *writePath) optionsFor(req *Request) kv.Options {
 	return kv.Options{
 		WriteRefusal:        req.WriteRefusal,
 		RefusesParticipants: w.refusesParticipants(),
-		HeldForListing:      w.pins.holding(),
+		HeldForListing:      w.pins.holdsParticipants(),
 		AwaitsAllKeys:       w.blocked.allKeys,
 		Yields:              req.Writes(),
 		DefersLongReads:     req.deferrals < maxDeferrals,

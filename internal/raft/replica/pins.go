@@ -16,6 +16,8 @@ import (
 // A leader's side of the snapshots that listings read (docs/decisions/0106). It pins a state without prepared
 // participants, and later confirms that the state is still current. To make that likely, a hold delays writes and
 // refuses participants in between. Steps of the commit protocol pass, so that open transactions can finish.
+//
+// A hold for searches (docs/decisions/0107) only refuses participants, and has no pin.
 
 // maxPins bounds the pins of a shard, because each keeps old memtables in memory. A further pin replaces the oldest,
 // which usually belongs to a client that reads its listing slowly.
@@ -44,14 +46,30 @@ type pinHold struct {
 	until time.Duration
 	// last is the last entry from before the hold.
 	last katakv.Index
+	// searches counts the searches that have yet to take their views. It is zero in a hold for a pin.
+	searches uint32
 	// delayed is set once a write or a participant has met the hold.
 	delayed bool
 }
 
 func (p *pins) lasts(h *pinHold) bool { return h != nil && p.cfg.now().Monotonic < h.until }
 
-// holding reports whether writes must wait, and participants be refused.
-func (p *pins) holding() bool { return slices.ContainsFunc(p.holds, p.lasts) }
+// holdsParticipants reports whether participants must be refused.
+func (p *pins) holdsParticipants() bool { return slices.ContainsFunc(p.holds, p.lasts) }
+
+// holdsWrites reports whether other writes must wait too.
+func (p *pins) holdsWrites() bool {
+	return slices.ContainsFunc(p.holds, func(h *pinHold) bool { return h.searches == 0 && p.lasts(h) })
+}
+
+// holdOf returns the hold with an ID, or nil if it has ended.
+func (p *pins) holdOf(id uint64) *pinHold {
+	at := slices.IndexFunc(p.holds, func(h *pinHold) bool { return h.id == id && p.lasts(h) })
+	if at < 0 {
+		return nil
+	}
+	return p.holds[at]
+}
 
 // passesHold reports whether a request may be evaluated during a hold. Prepares are refused then. If they waited
 // instead, their transactions would keep the locks on other shards, whose pins wait for those.
@@ -63,10 +81,11 @@ func passesHold(req *Request) bool {
 // holdFor begins a hold if the request asks for one. last is the last proposed entry, and queue has the waiting writes.
 func (p *pins) holdFor(req *Request, last katakv.Index, queue []*Request) {
 	step, ok := pinStepOf(req)
-	if !ok || step.Action != internode.TakePin || step.Hold == 0 {
+	if !ok || step.Hold == 0 || p.holdOf(step.ID) != nil { // the router may send a request again
 		return
 	}
-	p.holds = append(p.holds, &pinHold{id: step.ID, until: p.cfg.now().Monotonic + step.Hold, last: last})
+	until := p.cfg.now().Monotonic + step.Hold
+	p.holds = append(p.holds, &pinHold{id: step.ID, until: until, last: last, searches: step.Searches})
 	for _, write := range queue {
 		p.met(write)
 	}
@@ -79,7 +98,8 @@ func (p *pins) met(write *Request) {
 	}
 	for _, h := range p.holds {
 		h.delayed = true
-		if write.Until != 0 && !write.waits() && !passesHold(write) {
+		mustWait := h.searches == 0 && !passesHold(write)
+		if mustWait && write.Until != 0 && !write.waits() {
 			h.until = min(h.until, write.Until-thawMargin)
 		}
 	}
@@ -145,14 +165,9 @@ func (r *readPath) answerPinStep(q read, step internode.PinStep, done Completion
 		return
 	}
 	isOwnHold := func(h *pinHold) bool { return h.id == step.ID }
-	reply := command.OKReply()
+	hold, reply := r.pins.holdOf(step.ID), command.OKReply()
 	switch step.Action {
 	case internode.TakePin:
-		var hold *pinHold
-		at := slices.IndexFunc(r.pins.holds, isOwnHold)
-		if at >= 0 && r.pins.lasts(r.pins.holds[at]) {
-			hold = r.pins.holds[at]
-		}
 		if r.awaitsQuiet(q, hold, out) {
 			return
 		}
@@ -170,13 +185,29 @@ func (r *readPath) answerPinStep(q read, step internode.PinStep, done Completion
 	case internode.ReleasePin:
 		r.pins.endHolds(isOwnHold)
 		r.pins.drop(func(kept *pin) bool { return kept.id == step.ID })
+	case internode.HoldParticipants:
+		if r.awaitsQuiet(q, hold, out) {
+			return
+		}
+		reply = internode.Pinned{Slots: *r.raft.slots(), Index: r.raft.applied()}.Reply()
+	case internode.LeaveHold:
+		if hold != nil && hold.searches > 1 {
+			hold.searches--
+		} else {
+			r.pins.endHolds(isOwnHold)
+		}
+	case internode.AwaitHold:
+		if hold != nil {
+			r.parkDuring(hold, q)
+			return
+		}
 	}
 	done.Replies = slices.Repeat([]command.Reply{reply}, len(q.Operations))
 	out.Completions = append(out.Completions, done)
 }
 
-// awaitsQuiet delays a TakePin, and reports whether it has. Without a hold, the request waits for the participants that
-// were prepared before it. With one, it waits for all that was proposed before the hold, until no key is locked.
+// awaitsQuiet delays a first step, and reports whether it has. Without a hold, the request waits for the participants
+// that were prepared before it. With one, it waits for all that was proposed before the hold, until no key is locked.
 func (r *readPath) awaitsQuiet(q read, hold *pinHold, out *Output) bool {
 	if hold == nil {
 		return r.awaitDecisions(q, out)
@@ -184,9 +215,14 @@ func (r *readPath) awaitsQuiet(q read, hold *pinHold, out *Output) bool {
 	if r.raft.applied() >= hold.last && !r.raft.state.LocksFrom(0) {
 		return false
 	}
+	r.parkDuring(hold, q)
+	return true
+}
+
+// parkDuring makes each pass try a request again, and ensures a pass when the hold expires.
+func (r *readPath) parkDuring(hold *pinHold, q read) {
 	q.until = hold.until
 	r.pending.awaitingStatus = append(r.pending.awaitingStatus, q)
-	return true
 }
 
 // takePin pins the applied state, unless a participant is prepared there: its transaction may be applied elsewhere.

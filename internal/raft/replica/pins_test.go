@@ -95,3 +95,35 @@ func TestPinsAreBounded(t *testing.T) {
 		t.Errorf("got %d pins after their life, want none", len(a.pins.kept))
 	}
 }
+
+func TestHoldForSearchesRefusesOnlyParticipants(t *testing.T) {
+	a, _ := newFreezable(t)
+	step := func(action internode.PinAction) *Request {
+		return a.submit(internode.PinStep{Action: action, ID: 7}.Operation())
+	}
+	a.submit(participantOf(1, "a"))
+	hold := internode.PinStep{Action: internode.HoldParticipants, ID: 7, Hold: testHold, Searches: 2}
+	held, write := a.submit(hold.Operation()), a.submit(do("incr", "n"))
+	a.sync()
+	if !a.answered(write) || a.answered(held) {
+		t.Fatalf("while a participant is prepared: got %+v; want only the write answered", a.done)
+	}
+	a.submit(txn.StepOf(txn.ID{Node: 1, Number: 1}, 0, txn.StepCommit))
+	a.sync()
+	if pinned, _ := internode.DecodePinned(&a.replies(held)[0]); pinned.Index != a.raft.applied() {
+		t.Errorf("got index %d, want %d", pinned.Index, a.raft.applied())
+	}
+	awaited := step(internode.AwaitHold)
+	step(internode.LeaveHold)
+	refused := a.submit(participantOf(2, "b"))
+	a.sync()
+	if a.participantOutcome(refused) != txn.ParticipantConflict || a.answered(awaited) {
+		t.Error("the hold has ended before the last search left")
+	}
+	step(internode.LeaveHold)
+	prepared := a.submit(participantOf(3, "b"))
+	a.sync()
+	if a.participantOutcome(prepared) != txn.ParticipantLogged || !a.answered(awaited) || !a.pins.idle() {
+		t.Error("the hold outlasts the last search")
+	}
+}

@@ -153,6 +153,7 @@ func (m *ShardState) recordTransaction(kind layout.Effect, key, value []byte) er
 		m.unfinished.Delete(key)
 		if locks.IsPreparedKey(key) {
 			m.recent.locks = m.recent.locks.Without(locks.SplitTransactionKey(key))
+			m.dirtyKeys.Transaction = true
 		}
 	}
 	return nil

@@ -130,6 +130,12 @@ func (r *Request) lacksStatistics() bool {
 		match.NeedsStatistics(r.index, r.query, r.match)
 }
 
+// Atomic reports whether the next round must see each cross-shard transaction on all shards or on none. Rounds that
+// only prepare scores need not. Nor do FT.INFO, which clients poll during bulk loads, and the batches of a cursor.
+func (r *Request) Atomic() bool {
+	return r.Info() == nil && r.Scan == nil && !r.lacksStatistics() && !r.lacksBest()
+}
+
 // Next returns the message that the client's node sends to all shards for the next round of a search command, or false
 // once the reply is ready. Shards keep no state between rounds, so each message repeats the whole command:
 //

@@ -133,22 +133,28 @@ func (e preemptedEngine) Scan(span engine.Span, visit func(key, value []byte) bo
 // indexStateLock is an [indexer.StateLock] that a suspended task may hold.
 type indexStateLock struct {
 	search *searchNode
-	held   bool
+	// queue has the tickets of the holder and of the waiting tasks, in that order.
+	queue   []int
+	tickets int
 }
 
 // Acquire implements [indexer.StateLock].
-func (t *indexStateLock) Acquire(goOn func() bool) bool {
-	for t.held {
+func (t *indexStateLock) Acquire(queued func(), goOn func() bool) bool {
+	queued()
+	t.tickets++
+	own := t.tickets
+	t.queue = append(t.queue, own)
+	for t.queue[0] != own {
 		if !t.search.sleep(t.search.delay()) || !goOn() {
+			t.queue = slices.DeleteFunc(t.queue, func(ticket int) bool { return ticket == own })
 			return false
 		}
 	}
-	t.held = true
 	return true
 }
 
 // Release implements [indexer.StateLock].
-func (t *indexStateLock) Release() { t.held = false }
+func (t *indexStateLock) Release() { t.queue = t.queue[1:] }
 
 func (s *searchNode) pollWithin(lane indexer.Lane, d time.Duration) {
 	l, at := &s.lanes[lane], s.node.cluster.Now()+d+stepDelay

@@ -14,7 +14,7 @@ import (
 )
 
 // A pin is a state of a shard that its leader keeps for later reads. The pins of several shards form the snapshot of a
-// listing: see docs/decisions/0106.
+// listing: see docs/decisions/0106. Searches use only the hold of this protocol: see docs/decisions/0107.
 
 const (
 	// PinLife is how long a leader keeps a pin that is neither read nor confirmed.
@@ -42,6 +42,14 @@ const (
 	ReadPin
 	// ReleasePin ends the hold, and drops the pin.
 	ReleasePin
+
+	// HoldParticipants refuses participants, and replies like TakePin once none is prepared. It pins nothing, and
+	// delays no other write.
+	HoldParticipants
+	// LeaveHold says that a search has taken its view. The last one ends the hold.
+	LeaveHold
+	// AwaitHold replies once the hold has ended.
+	AwaitHold
 )
 
 // PinVerdict says whether a shard still has its pinned state.
@@ -63,6 +71,8 @@ type PinStep struct {
 	ID   uint64
 	// Hold makes TakePin delay writes and refuse participants until ConfirmPin, but at most for this long.
 	Hold time.Duration
+	// Searches is the number of LeaveHold steps that end a HoldParticipants before Hold has passed.
+	Searches uint32
 	// Counted has a bit for each database whose keys will be counted, for TakePin.
 	Counted uint32
 	// Index is that of the pinned state, and Time the time by which ReadPin treats keys as expired.
@@ -90,7 +100,7 @@ var (
 func (s PinStep) Operation() command.Operation {
 	var head []byte
 	for _, n := range [...]uint64{
-		uint64(s.Action), s.ID, uint64(s.Hold), uint64(s.Counted), uint64(s.Index), uint64(s.Time),
+		uint64(s.Action), s.ID, uint64(s.Hold), uint64(s.Searches), uint64(s.Counted), uint64(s.Index), uint64(s.Time),
 	} {
 		head = binary.AppendUvarint(head, n)
 	}
@@ -115,9 +125,10 @@ func PinStepOf(op *command.Operation) (s PinStep, ok bool) {
 	}
 	d := codec.Decoder{Data: op.Args[2]}
 	s.Slot = op.Slot()
-	s.Action = PinAction(d.Uvarint(uint64(ReleasePin)))
+	s.Action = PinAction(d.Uvarint(uint64(AwaitHold)))
 	s.ID = d.Uint64()
 	s.Hold = time.Duration(d.Uvarint(uint64(MaxPinHold)))
+	s.Searches = uint32(d.Uvarint(math.MaxUint32))
 	s.Counted = uint32(d.Uvarint(math.MaxUint32))
 	s.Index = katakv.Index(d.Uint64())
 	s.Time = int64(d.Uvarint(math.MaxInt64))

@@ -19,6 +19,13 @@ type Search struct {
 	Timeout time.Duration
 	// Clocked says that the shard's time has been advanced for this search: see [SearchBarrier].
 	Clocked bool
+	// Atomic makes the shard answer only if it has applied no cross-shard transaction to the index's documents after
+	// the entry at Settled. Hold, unless zero, is the ID of the [HoldParticipants] that waits for this search. These
+	// need [feature.SnapshotReads].
+	Atomic  bool
+	Settled katakv.Index
+	Hold    uint64
+	// Message is empty if only Settled is to be checked.
 	Message []byte
 }
 
@@ -50,13 +57,16 @@ var searchName, barrierName = []byte(searchSpec.Name), []byte(barrierSpec.Name)
 // Operation encodes the search as an internal command for the shard that owns s.Slot; see [SearchOf]. It may share a
 // batch only with other searches, because the node's indexes answer it, not the shard's state machine. The binary head
 // has Clocked, which says that the shard has already logged its time for this search, the id of the index definition,
-// and the timeout.
+// and the timeout. With Atomic, Settled and Hold follow.
 func (s Search) Operation() command.Operation {
-	head := make([]byte, 1, 1+2*binary.MaxVarintLen64)
+	head := make([]byte, 1, 1+4*binary.MaxVarintLen64)
 	if s.Clocked {
 		head[0] = 1
 	}
 	head = binary.AppendUvarint(binary.AppendUvarint(head, s.Index), uint64(max(s.Timeout, 0)))
+	if s.Atomic {
+		head = binary.AppendUvarint(binary.AppendUvarint(head, uint64(s.Settled)), s.Hold)
+	}
 	return command.Operation{Spec: searchSpec, Args: [][]byte{searchName, syntax.Number(s.Slot), head, s.Message}}
 }
 
@@ -73,6 +83,10 @@ func SearchOf(op *command.Operation) (Search, bool) {
 	d := codec.Decoder{Data: op.Args[2]}
 	s := Search{Slot: op.Slot(), Clocked: d.Uvarint(1) == 1, Message: op.Args[3]}
 	s.Index, s.Timeout = d.Uint64(), time.Duration(d.Uvarint(math.MaxInt64))
+	s.Atomic = len(d.Data) > 0
+	if s.Atomic {
+		s.Settled, s.Hold = katakv.Index(d.Uint64()), d.Uint64()
+	}
 	return s, !d.Failed
 }
 

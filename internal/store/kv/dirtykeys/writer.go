@@ -26,6 +26,9 @@ const (
 type Observer interface {
 	// Filter returns which keys to record from now on; nil: nothing.
 	Filter() *Filter
+	// Transacting is called before a commit with [Report.Transaction] or [Report.Everything] becomes visible, even
+	// without a filter. It must not keep r.
+	Transacting(r *Report)
 	// Recorded is called after each commit of a replica, and must not keep r. It returns the index up to which the
 	// replica's dirty keys are no longer needed, even after a crash.
 	Recorded(r *Report) (obsolete katakv.Index)
@@ -43,6 +46,8 @@ type Report struct {
 	Records, Bytes int
 	// Everything means that any scope may be affected: by a flush, a split or a gap.
 	Everything bool
+	// Transaction means that the commit ends a participant of a cross-shard transaction.
+	Transaction bool
 }
 
 // Log is the in-memory state of one replica's dirty-key log. Set Shard and Meta before its first use.
@@ -166,6 +171,10 @@ func (w *Writer) writeHead(shard katakv.ShardID, meta *layout.Meta, trimmed kata
 // Flush adds a replica's collected dirty keys to the engine batch as one block, and occasionally trims blocks that the
 // search indexes no longer need. It must be called before the batch is committed.
 func (w *Writer) Flush(l *Log) {
+	isObserved := l.since != nil
+	if isObserved && (l.Transaction || l.Everything) {
+		w.Observer.Transacting(&l.Report)
+	}
 	if l.Filter == nil || l.interrupted {
 		return
 	}
@@ -191,7 +200,7 @@ func (w *Writer) Committed(l *Log) {
 		l.obsolete = w.Observer.Recorded(&l.Report)
 		clear(l.Keys)
 	}
-	l.Records, l.Bytes, l.Everything, l.open = 0, 0, false, false
+	l.Records, l.Bytes, l.Everything, l.Transaction, l.open = 0, 0, false, false, false
 }
 
 // Split copies the dirty-key log to a new shard, so that the new shard can continue from its parent's search indexes.

@@ -21,6 +21,8 @@ type Task struct {
 	Queries *search.QueryCache
 	Origin  *search.Request
 	Holding *search.Holding
+	// Captured, unless nil, is called once the task has its view of the index. It must not block.
+	Captured func()
 }
 
 // Scheduler gives CPU time to one task.
@@ -39,23 +41,7 @@ func Answer(t *Task, ix *schema.Index, indexes *indexer.Indexer, s Scheduler) co
 	if ix == nil {
 		return outcome{kind: undefined}.reply()
 	}
-	var o outcome
-	err := indexes.Read(t.Shard, ix, s.GoOn, func(v *indexer.View, goOn func() bool) (err error) {
-		// A document may have expired by the leader's clock but not yet by the time in the log. Omitting it would be
-		// unsafe, because the next leader could return it again. So the client's node must first make the shard log its
-		// time, and then repeat the search with Clocked set.
-		if v.NextExpiry != 0 && v.NextExpiry <= t.Latest && !t.Clocked {
-			o = outcome{kind: clockBehind, a: v.NextExpiry, b: t.Latest}
-			return nil
-		}
-		o = outcome{kind: answered, a: int64(v.Slots.First), b: int64(v.Slots.Last)}
-		view := search.View{
-			Segments: v.Segments, Content: v.Content, MergesPending: v.Pending, Slots: &v.Slots,
-			Queries: t.Queries, Origin: t.Origin, Holding: t.Holding,
-		}
-		s.Run(func() { o.answer, err = search.Answer(t.Message, ix, view, goOn) })
-		return err
-	})
+	o, err := read(t, ix, indexes, s)
 	// While the index is being built, the shard reports its progress, or its number of keys if FT.INFO accepts that.
 	if b, ok := errors.AsType[*indexer.BuildingError](err); ok {
 		if !search.AcceptsKeyCount(t.Message) {
@@ -76,6 +62,50 @@ func Answer(t *Task, ix *schema.Index, indexes *indexer.Indexer, s Scheduler) co
 		return command.ErrorReply(refusal)
 	}
 	return command.ErrorReply(katakv.Errorf(katakv.CodeInternal, "search %v: %v", t.Shard, err))
+}
+
+// read searches the index, unless a transaction has overtaken an atomic task.
+func read(t *Task, ix *schema.Index, indexes *indexer.Indexer, s Scheduler) (o outcome, err error) {
+	var last katakv.Index // of the transactions on the documents
+	var first katakv.Slot
+	var captured func(katakv.Index)
+	if t.Atomic {
+		// Only the check that follows the view's snapshot proves anything about the view. This one saves the indexing.
+		last, first, err = indexes.LastTransaction(t.Shard, ix)
+		if err != nil || last > t.Settled {
+			return outcome{kind: overtaken, a: int64(last), b: int64(first)}, err
+		}
+		if len(t.Message) == 0 {
+			return outcome{kind: unchanged, b: int64(first)}, nil
+		}
+		captured = func(lastInView katakv.Index) {
+			last = lastInView
+			if t.Captured != nil {
+				t.Captured()
+			}
+		}
+	}
+	err = indexes.Read(t.Shard, ix, s.GoOn, captured, func(v *indexer.View, goOn func() bool) (err error) {
+		if last > t.Settled {
+			o = outcome{kind: overtaken, a: int64(last), b: int64(first)}
+			return nil
+		}
+		// A document may have expired by the leader's clock but not yet by the time in the log. Omitting it would be
+		// unsafe, because the next leader could return it again. So the client's node must first make the shard log its
+		// time, and then repeat the search with Clocked set.
+		if v.NextExpiry != 0 && v.NextExpiry <= t.Latest && !t.Clocked {
+			o = outcome{kind: clockBehind, a: v.NextExpiry, b: t.Latest}
+			return nil
+		}
+		o = outcome{kind: answered, a: int64(v.Slots.First), b: int64(v.Slots.Last)}
+		view := search.View{
+			Segments: v.Segments, Content: v.Content, MergesPending: v.Pending, Slots: &v.Slots,
+			Queries: t.Queries, Origin: t.Origin, Holding: t.Holding,
+		}
+		s.Run(func() { o.answer, err = search.Answer(t.Message, ix, view, goOn) })
+		return err
+	})
+	return o, err
 }
 
 // countKeys answers FT.INFO while the shard builds the index.

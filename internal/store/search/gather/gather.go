@@ -25,6 +25,8 @@ var pauses = backoff.Exponential{First: time.Millisecond, Max: 100 * time.Millis
 type Request interface {
 	// Next returns the message for all shards, or false after the last round.
 	Next() (message []byte, more bool)
+	// Atomic reports whether the round of that message must see no part of a cross-shard transaction.
+	Atomic() bool
 	// Receive takes the answers, in the order of their slots.
 	Receive(answers [][]byte) error
 }
@@ -51,6 +53,8 @@ type Gather struct {
 	Request Request
 	// Timeout limits the whole request, and BuildWait the wait for an index that is being built.
 	Timeout, BuildWait time.Duration
+	// Settled enables atomic rounds. It is nil if some nodes may not support them.
+	Settled Settled
 
 	message []byte
 	// Invariant: within a round, each slot of the database is in exactly one fragment of these three lists.
@@ -58,6 +62,13 @@ type Gather struct {
 	retries              int
 	building             bool   // a shard of the last step is building the index
 	retryReason          []byte // why a shard of the last step was unavailable
+
+	// The rest is for atomic rounds: see atomicity.go. A round on a single shard needs no checks.
+	wantsAtomic, atomic bool
+	overtaken           bool // a shard has failed its check in this pass
+	passes              int  // those of this round that have failed
+	awaitsHold          bool
+	hold                uint64 // the ID of the hold for the next step, or zero
 }
 
 // fragment is one shard's share of a request: a range of slots. It is sent to the shard that owns the first of them.
@@ -68,7 +79,10 @@ type fragment struct {
 	behind  []int64
 	clocked bool
 	unbuilt float64 // the share of the index that the shard has yet to build
-	answer  []byte
+	settled katakv.Index
+	// answered is set if answer is valid, perhaps from an earlier pass.
+	answered bool
+	answer   []byte
 }
 
 func isBehind(p fragment) bool { return p.behind != nil }
@@ -118,19 +132,29 @@ func (g *Gather) Next(m *placement.Map, elapsed time.Duration) ([]command.Operat
 	// Each fragment that gets a read moves from missing to asked, in the order in which Receive gets the replies.
 	g.missing = slices.DeleteFunc(g.missing, func(p fragment) bool {
 		switch {
-		case len(operations) == shardsAtOnce || isBehind(p) != barriers:
+		case len(operations) == shardsAtOnce && g.hold == 0, isBehind(p) != barriers:
 			return false
 		case barriers:
 			operations = append(operations, internode.SearchBarrier(p.First, p.behind...))
 		default:
-			operations = append(operations, internode.Search{
-				Slot: p.First, Index: g.Index.ID, Timeout: g.Timeout - elapsed, Clocked: p.clocked, Message: g.message,
-			}.Operation())
+			operations = append(operations, g.searchFor(p, g.Timeout-elapsed).Operation())
 		}
 		g.asked = append(g.asked, p)
 		return true
 	})
+	g.hold = 0
 	return operations, nil
+}
+
+func (g *Gather) searchFor(p fragment, timeout time.Duration) internode.Search {
+	s := internode.Search{
+		Slot: p.First, Index: g.Index.ID, Timeout: timeout, Clocked: p.clocked,
+		Atomic: g.atomic, Settled: p.settled, Hold: g.hold,
+	}
+	if !p.answered {
+		s.Message = g.message
+	}
+	return s
 }
 
 // beginRound fetches the request's next message, and marks the slots of every shard as unanswered. It returns false if
@@ -141,8 +165,14 @@ func (g *Gather) beginRound(m *placement.Map) (more bool) {
 	}
 	ranges := Ranges(m, uint8(g.Index.Database))
 	g.missing, g.done = slices.Grow(g.missing, len(ranges)), slices.Grow(g.done[:0], len(ranges))
+	g.wantsAtomic = g.Settled != nil && g.Request.Atomic()
+	g.atomic, g.passes = g.wantsAtomic && len(ranges) > 1, 0
 	for _, slots := range ranges {
-		g.missing = append(g.missing, fragment{Range: slots})
+		p := fragment{Range: slots}
+		if g.atomic {
+			g.settle(&p)
+		}
+		g.missing = append(g.missing, p)
 	}
 	return true
 }
@@ -177,6 +207,10 @@ func (g *Gather) Receive(replies []command.Reply) (pause time.Duration, err erro
 	if len(g.missing) > 0 {
 		return pause, nil
 	}
+	if g.isTorn() {
+		g.repeatRound()
+		return 0, nil
+	}
 	return 0, g.endRound()
 }
 
@@ -188,7 +222,7 @@ func (g *Gather) handleReply(p fragment, reply *command.Reply) (wait bool, err e
 		if reply.Err != nil && reply.Err.Code != katakv.CodeNotLeader { // CodeNotLeader means a split
 			return false, reply.Err
 		}
-		g.missing = append(g.missing, fragment{Range: p.Range, clocked: reply.Err == nil})
+		g.missing = append(g.missing, fragment{Range: p.Range, clocked: reply.Err == nil, settled: p.settled})
 		return false, nil
 	}
 	o, err := outcomeOf(reply)
@@ -204,13 +238,20 @@ func (g *Gather) handleReply(p fragment, reply *command.Reply) (wait bool, err e
 		p.behind = []int64{o.a, o.b}
 	case o.kind == unavailable && len(o.answer) > 0:
 		g.retryReason = o.answer
+	case o.kind == overtaken, o.kind == unchanged:
+		if g.handleCheck(p, o) {
+			return false, nil
+		}
 	case o.kind == building:
 		p.unbuilt, g.building = 1-float64(o.a)/progressUnits, true
 	// An answer that extends beyond the requested slots is discarded, because another shard answers for those too. It
 	// comes from a shard that has yet to apply a split.
 	case o.kind == answered && covered.Valid() && covered.First == p.First && covered.Last <= p.Last:
+		g.done = append(g.done, fragment{
+			Range: covered, clocked: p.clocked, settled: p.settled, answered: true, answer: o.answer,
+		})
 		// If the shard has split since the cluster map was read, its answer covers only the first of the slots.
-		if g.done = append(g.done, fragment{Range: covered, answer: o.answer}); covered.Last < p.Last {
+		if covered.Last < p.Last {
 			g.missing = append(g.missing, fragment{Range: slot.Range{First: covered.Last + 1, Last: p.Last}})
 		}
 		return false, nil
@@ -227,6 +268,8 @@ func (g *Gather) endRound() error {
 	for i := range g.done {
 		answers[i] = g.done[i].answer
 	}
-	clear(g.done) // or the answers would stay in memory throughout the next round
+	// Otherwise the answers would stay in memory throughout the next round.
+	clear(g.done)
+	clear(g.asked)
 	return g.Request.Receive(answers)
 }

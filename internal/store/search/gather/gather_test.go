@@ -23,6 +23,8 @@ type rounds [][][]byte
 
 func (r *rounds) Next() ([]byte, bool) { return fmt.Append(nil, len(*r)), len(*r) < 2 }
 
+func (*rounds) Atomic() bool { return true }
+
 func (r *rounds) Receive(answers [][]byte) error {
 	*r = append(*r, answers)
 	return nil

@@ -21,6 +21,8 @@ const (
 	clockBehind             // a document expires at a, and the shard's clock may have reached b
 	unavailable             // ask again; answer may have the reason
 	undefined               // the cluster has no index with this ID
+	overtaken               // the shard whose first slot is b has transactions after the settled index, up to a
+	unchanged               // that shard has applied none, and was asked for nothing else
 )
 
 const progressUnits = 1_000_000

@@ -2,6 +2,7 @@ package indexer
 
 import (
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/katakv/katakv"
@@ -76,13 +77,16 @@ func (p *partition) staleLocked() bool { return !p.tracked || p.lastDirty > p.st
 // currentLocked returns a copy of the state of one search index in one replica, with its position in the dirty-key log
 // advanced past the commits that changed none of its keys. So writes cost nothing for the indexes that they do not
 // touch, and those indexes do not keep the dirty-key log from being trimmed.
-func (p *partition) currentLocked() state {
+func (p *partition) currentLocked() state { return p.currentUpToLocked(math.MaxUint64) }
+
+// currentUpToLocked is [partition.currentLocked], but advances the position no further than to the commit at limit.
+func (p *partition) currentUpToLocked(limit katakv.Index) state {
 	if !p.staleLocked() {
 		p.cleanThrough = p.replica.reported
 	}
-	s := p.state
-	if s.started() && p.cleanThrough > s.position.Index {
-		s.position, s.horizon = dirtykeys.Position{Index: p.cleanThrough}, max(s.horizon, p.cleanThrough)
+	s, clean := p.state, min(p.cleanThrough, limit)
+	if s.started() && clean > s.position.Index {
+		s.position, s.horizon = dirtykeys.Position{Index: clean}, max(s.horizon, clean)
 	}
 	return s
 }
@@ -101,6 +105,7 @@ func (x *Indexer) addBacklogLocked(p *partition, work int) (resumed bool) {
 	work = max(work, -p.backlog)
 	before := x.overLimit(p.replica)
 	p.backlog += work
+	p.addedWork += max(work, 0)
 	p.replica.backlog += work
 	switch after := x.overLimit(p.replica); {
 	case after && !before:

@@ -17,7 +17,8 @@ func (x *Indexer) CountKeys(
 	}
 	u := x.newUpdate(p, goOn)
 	defer u.close()
-	if err := u.takeSnapshot(); err != nil {
+	u.takeSnapshot()
+	if err := u.readMeta(); err != nil {
 		return 0, slots, err
 	}
 	visited, stopped := 0, false

@@ -43,8 +43,9 @@ type Config struct {
 // StateLock is the exclusive right to replace a partition's state, so that concurrent queries do not repeat each
 // other's work. It is not a mutex, because its holder reads the disk, and a waiting query must be able to time out.
 type StateLock interface {
-	// Acquire waits for the lock. It gives up and returns false soon after goOn has returned false.
-	Acquire(goOn func() bool) bool
+	// Acquire calls queued, which must not block, and then waits for the lock. Callers get the lock in the order of
+	// those calls, which do not overlap. It gives up and returns false soon after goOn has returned false.
+	Acquire(queued func(), goOn func() bool) bool
 	Release()
 }
 
@@ -52,8 +53,9 @@ type StateLock interface {
 type uncontended struct{ held bool }
 
 // Acquire implements [StateLock].
-func (t *uncontended) Acquire(func() bool) bool {
+func (t *uncontended) Acquire(queued func(), _ func() bool) bool {
 	invariant.Check(!t.held, "concurrent use of an indexer without Config.NewStateLock")
+	queued()
 	t.held = true
 	return true
 }
@@ -93,6 +95,8 @@ type Indexer struct {
 	disk        diskState
 	uploads     map[uint64]*upload // by transfer ID
 	lastUpload  uint64
+
+	transactions map[katakv.ShardID]*transactions
 }
 
 // replica has the partitions of one replica. Indexer.mu guards all but the first three fields.
@@ -129,6 +133,7 @@ type partition struct {
 	tracked                 bool
 	lastDirty, cleanThrough katakv.Index
 	backlog                 int // estimated work of the unread dirty keys
+	addedWork               int // the sum of all additions to backlog
 	// updateAt is when the unread dirty keys are due to be indexed, and changedAt when the last ones arrived.
 	updateAt, changedAt time.Duration
 	lanes               [Lanes]laneState
@@ -148,6 +153,7 @@ func Open(cfg Config) (*Indexer, error) {
 		cfg: cfg, stepWork: min(cfg.MemoryBytes/stepShare, maxStepWork),
 		heapLimit: min(cfg.MemoryBytes/4, maxHeapBytes), uploads: make(map[uint64]*upload),
 		replicas: make(map[katakv.ShardID]*replica), disk: diskState{files: make(map[uint64]*file)},
+		transactions: make(map[katakv.ShardID]*transactions),
 	}
 	if err := x.load(); err != nil {
 		return nil, err
@@ -179,6 +185,9 @@ func (x *Indexer) Define(all []*schema.Index) {
 	defer x.mu.Unlock()
 	x.definitions = next
 	x.filter.Store(filter)
+	for _, t := range x.transactions {
+		clear(t.byIndex) // forgets the dropped indexes
+	}
 	dropped := slices.DeleteFunc(slices.Clone(old), func(d *definition) bool { return find(next, d.ID) != nil })
 	for _, r := range x.replicasLocked() {
 		for _, d := range dropped {
@@ -259,6 +268,7 @@ func (x *Indexer) listReplicas() error {
 		// A snapshot advances a replica without a call from the core. Marking its partitions dirty makes them read the
 		// dirty-key log, and find the gap in it.
 		if r.empty = m.Empty(); r.reported < m.Applied { // perhaps by a snapshot
+			x.transactionsLocked(m.Shard).assumeAt(m.Applied)
 			for _, d := range x.definitions {
 				p := r.partitions[d.ID]
 				x.markDirtyLocked(p, m.Applied, 0)
@@ -355,7 +365,7 @@ func (x *Indexer) publishLocked(p *partition, s *state) {
 // edit applies modify to a copy of a partition's state, and publishes the result. It holds the state lock, so that a
 // concurrent update cannot overwrite the change. The list of segments is cloned because running queries share it.
 func (x *Indexer) edit(p *partition, modify func(*state)) {
-	p.stateLock.Acquire(func() bool { return true })
+	p.stateLock.Acquire(func() {}, func() bool { return true })
 	defer p.stateLock.Release()
 	s := x.stateOf(p)
 	s.segments = slices.Clone(s.segments)

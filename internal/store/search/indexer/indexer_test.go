@@ -200,7 +200,7 @@ func TestSearchAfterEachWriteKeepsFewSegments(t *testing.T) {
 	ix := n.create(0, numbers)
 	for i := range 3000 {
 		n.fill(i, i+1)
-		n.must(n.Read(1, ix, always, func(v *indexer.View, _ func() bool) error {
+		n.must(n.Read(1, ix, always, nil, func(v *indexer.View, _ func() bool) error {
 			if len(v.Segments) > 24 {
 				return fmt.Errorf("%d segments for %d documents", len(v.Segments), i)
 			}
@@ -231,7 +231,7 @@ func TestGraphsAreBuiltWithoutBlockingUpdates(t *testing.T) {
 	slow(always)
 	n.settle()
 	n.wantCount(ix, 1000)
-	n.must(n.Read(1, ix, always, func(v *indexer.View, _ func() bool) error {
+	n.must(n.Read(1, ix, always, nil, func(v *indexer.View, _ func() bool) error {
 		if len(v.Segments) != 1 || v.Pending() || !v.Segments[0].Vectors(1).Column.HasGraph() {
 			t.Errorf("got %d segments, pending %v; want one with a graph", len(v.Segments), v.Pending())
 		}
@@ -285,7 +285,7 @@ func TestCrashAfterOnlyTheParentHasSeenItsSplit(t *testing.T) {
 	n.settle()
 	n.flush()
 	n.split(n.shards[1])
-	n.must(n.Read(1, ix, always, func(*indexer.View, func() bool) error { return nil }))
+	n.must(n.Read(1, ix, always, nil, func(*indexer.View, func() bool) error { return nil }))
 	n.Flush()
 	n.crash()
 	n.work()
@@ -373,7 +373,7 @@ func TestReplayedSplitKeepsDirtyKeys(t *testing.T) {
 	n.flush()
 	n.fill(500, 510)
 	n.split(n.shards[1])
-	n.must(n.Read(1, ix, always, func(*indexer.View, func() bool) error { return nil }))
+	n.must(n.Read(1, ix, always, nil, func(*indexer.View, func() bool) error { return nil }))
 	n.Flush()
 	n.crash()
 	n.work()

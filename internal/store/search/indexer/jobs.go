@@ -124,7 +124,7 @@ func (x *Indexer) planLocked(p *partition, lane Lane, now time.Duration) (task, 
 	return func(goOn func() bool) error {
 		u := x.newUpdate(p, goOn)
 		defer u.close()
-		if !p.stateLock.Acquire(goOn) {
+		if !u.lock() {
 			return segment.ErrStopped
 		}
 		defer p.stateLock.Release()

@@ -230,7 +230,7 @@ func (m *model) compare(shard katakv.ShardID, ix *schema.Index) error {
 			want[key] = value
 		}
 	}
-	return m.Read(shard, ix, always, func(v *indexer.View, _ func() bool) error {
+	return m.Read(shard, ix, always, nil, func(v *indexer.View, _ func() bool) error {
 		m.interleave() // a view must not change
 		if got := m.documents(v); !maps.Equal(got, want) || v.Slots != slots {
 			m.t.Fatalf("%s in %v:\n got %v %q\nwant %v %q", ix.Args(), shard, v.Slots, got, slots, want)

@@ -331,7 +331,7 @@ func (n *node) documents(v *indexer.View) map[string]string {
 func (n *node) search(ix *schema.Index) (found map[string]string, err error) {
 	found = map[string]string{}
 	for _, shard := range n.shardIDs() {
-		err = errors.Join(err, n.Read(shard, ix, always, func(v *indexer.View, _ func() bool) error {
+		err = errors.Join(err, n.Read(shard, ix, always, nil, func(v *indexer.View, _ func() bool) error {
 			maps.Copy(found, n.documents(v))
 			return nil
 		}))

@@ -68,7 +68,7 @@ func TestOnlyIndexedValuesAreRead(t *testing.T) {
 		n.settle()
 		n.readBytes = 0
 		n.do(0, "%s", test.change)
-		n.must(n.Read(1, ix, always, func(*indexer.View, func() bool) error { return nil }))
+		n.must(n.Read(1, ix, always, nil, func(*indexer.View, func() bool) error { return nil }))
 		read := n.readBytes
 		if found, err := n.search(ix); err != nil || found["a:1"] != "2" || read > elements*len(text)/10 {
 			t.Errorf("%s: read %d bytes, and found %v, %v", definition, read, found, err)

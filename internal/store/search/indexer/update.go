@@ -44,6 +44,9 @@ type update struct {
 	opened []segmentRef // the pinned segments, after all of them were opened
 	// backlog is what remains of the work that was reported before the snapshot.
 	backlog int
+	// addedWork is that of the partition before the snapshot. captured, unless nil, is called after the snapshot.
+	addedWork int
+	captured  func(lastTransaction katakv.Index)
 	// complete means that the state matches the snapshot.
 	complete bool
 
@@ -91,20 +94,42 @@ func (u *update) close() {
 	u.x.unpin(u.pinned)
 }
 
-// begin prepares an update of one search index in one replica. It pins the current state, takes an engine snapshot, and
+// lock takes the update's engine snapshot, and waits for the state lock. It returns false if the update was stopped.
+// The snapshot comes first, so that transactions which are held back for a query need not wait for any indexing.
+// Updates get the lock in the order of their snapshots, so none finds a state that is ahead of its own.
+func (u *update) lock() bool { return u.p.stateLock.Acquire(u.takeSnapshot, u.goOn) }
+
+// takeSnapshot takes the engine snapshot from which the update reads both dirty keys and documents.
+func (u *update) takeSnapshot() {
+	u.x.mu.Lock()
+	u.addedWork = u.p.addedWork
+	u.x.mu.Unlock()
+	u.snapshot = u.x.cfg.Engine.NewSnapshot()
+	if u.captured != nil {
+		u.captured(u.x.lastTransactionOn(u.p))
+	}
+}
+
+// begin prepares an update of one search index in one replica, after [update.lock]. It pins the current state, and
 // opens the segments that are unverified since the restart. It starts a backfill if the index is new, and drops the
-// documents that a split has moved away. The state is read before the snapshot, so the snapshot is not older than the
-// state, except during log replay.
-func (u *update) begin() (err error) {
+// documents that a split has moved away.
+func (u *update) begin() error {
 	x, p := u.x, u.p
+	err := u.readMeta()
+	if err != nil {
+		return err
+	}
 	// If a new epoch is due, blocks of mapped files must pass their checksums again before they are used.
 	x.cfg.Files.RenewEpoch()
 	x.mu.Lock()
-	u.state, u.backlog = p.currentLocked(), p.backlog
+	u.state = p.currentUpToLocked(u.meta.Applied)
+	u.backlog = max(p.backlog-(p.addedWork-u.addedWork), 0)
 	u.pinned = pin(u.state.segments)
 	x.mu.Unlock()
-	if err := u.takeSnapshot(); err != nil {
-		return err
+	// Behind the horizon, the segments may hold values that this snapshot does not have yet, and no dirty key would
+	// correct them. That happens during log replay after a crash, and after a transfer from a replica that is ahead.
+	if u.meta.Applied < u.state.horizon {
+		return errUnavailable
 	}
 	if !u.state.started() {
 		u.restart(u.state.rebuild)
@@ -127,17 +152,14 @@ func (u *update) begin() (err error) {
 	return errors.Join(err, u.index.invalid)
 }
 
-// takeSnapshot takes the engine snapshot from which the update reads both dirty keys and documents. It returns
-// errUnavailable if the replica is gone, was replaced, or is behind the state.
-func (u *update) takeSnapshot() (err error) {
-	x, p := u.x, u.p
-	u.snapshot = x.cfg.Engine.NewSnapshot()
+// readMeta reads the replica's metadata from the snapshot. It returns errUnavailable if the replica is gone or was
+// replaced.
+func (u *update) readMeta() (err error) {
+	p := u.p
 	if u.meta, err = layout.ReadMeta(u.snapshot, p.replica.shard); err != nil && !errors.Is(err, engine.ErrNotFound) {
 		return err
 	}
-	// Behind the horizon, the segments may hold values that this snapshot does not have yet, and no dirty key would
-	// correct them. That happens during log replay after a crash, and after a transfer from a replica that is ahead.
-	if u.meta.Empty() || u.meta.Replica != p.replica.id || u.meta.Applied < u.state.horizon {
+	if u.meta.Empty() || u.meta.Replica != p.replica.id {
 		return errUnavailable
 	}
 	u.span = u.index.span(*u.meta.Slots)

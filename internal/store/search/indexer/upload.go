@@ -60,7 +60,7 @@ func (x *Indexer) chunkBytes() uint64 { return uint64(min(x.stepWork, maxChunkBy
 // the index up to date, encodes the header, and pins the segments, so that their files outlive merges until the
 // transfer ends or times out.
 func (x *Indexer) beginUpload(r *transferRequest, goOn func() bool) (id uint64, err error) {
-	err = x.read(r.shard, r.index, goOn, func(latest *update) error {
+	err = x.read(r.shard, r.index, goOn, nil, func(latest *update) error {
 		header := withChecksum(appendState(layout.AppendUvarints(nil, uint64(r.shard), r.index), &latest.state))
 		u := &upload{partition: latest.p, header: binary.BigEndian.AppendUint32(nil, uint32(len(header)))}
 		u.header = append(u.header, header...)

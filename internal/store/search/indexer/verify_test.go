@@ -33,7 +33,7 @@ func TestSearchFindsDamageAndCausesRepair(t *testing.T) {
 			n.wantCount(ix, 500) // that alone is no damage
 			file[100] ^= 1
 			notice(n.disk)
-			err := n.Read(1, ix, always, func(v *indexer.View, _ func() bool) error {
+			err := n.Read(1, ix, always, nil, func(v *indexer.View, _ func() bool) error {
 				v.Segments[0].Record(0)
 				return nil
 			})

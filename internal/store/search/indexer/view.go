@@ -52,17 +52,23 @@ var (
 // segments are valid until use returns. use must poll the goOn that it is given. Its results are valid only if Read
 // succeeds, because damage may be found afterwards.
 //
+// captured, unless nil, is called once the view's snapshot is taken, before any indexing. It gets the result of
+// [Indexer.LastTransaction] at that moment, and must not block.
+//
 // Read may block on the disk. It returns a [*BuildingError] during a backfill, and an error with
 // [katakv.CodeTryAgain] if the replica or the index is not available here now.
 func (x *Indexer) Read(
-	shard katakv.ShardID, ix *schema.Index, goOn func() bool, use func(v *View, goOn func() bool) error,
+	shard katakv.ShardID, ix *schema.Index, goOn func() bool, captured func(lastTransaction katakv.Index),
+	use func(v *View, goOn func() bool) error,
 ) error {
-	return x.read(shard, ix.ID, goOn, func(u *update) error { return use(u.view(), u.goOn) })
+	return x.read(shard, ix.ID, goOn, captured, func(u *update) error { return use(u.view(), u.goOn) })
 }
 
 // read brings one search index of a shard up to date with a new engine snapshot, and calls use with the completed
 // update, for a query or an outgoing transfer. It turns damaged files and a full heap into errors that ask for a retry.
-func (x *Indexer) read(shard katakv.ShardID, id uint64, goOn func() bool, use func(*update) error) error {
+func (x *Indexer) read(
+	shard katakv.ShardID, id uint64, goOn func() bool, captured func(katakv.Index), use func(*update) error,
+) error {
 	if err := x.listReplicas(); err != nil {
 		return err
 	}
@@ -72,6 +78,7 @@ func (x *Indexer) read(shard katakv.ShardID, id uint64, goOn func() bool, use fu
 	}
 	u := x.newUpdate(p, x.polling(goOn))
 	defer u.close()
+	u.captured = captured
 	err := x.guard(p, func() error {
 		err := u.runForQuery()
 		switch {
@@ -102,12 +109,12 @@ func (u *update) runForQuery() error {
 		return s.buildingError(u.p.index)
 	case sizeOf(s.segments).unverifiedBytes > maxVerifiedByQuery:
 		return errVerifying
-	case !u.p.stateLock.Acquire(u.goOn):
+	case !u.lock():
 		return errStopped
 	}
 	defer u.p.stateLock.Release()
 	err := u.begin()
-	// All steps use the snapshot from begin, so the loop ends however fast new writes arrive. Each step is published,
+	// All steps use the same snapshot, so the loop ends however fast new writes arrive. Each step is published,
 	// so a query that times out still leaves less work for its retry.
 	for err == nil && !u.complete {
 		if err = u.step(); err == nil && u.state.building() {
