@@ -17,7 +17,7 @@ import (
 // participants, and later confirms that the state is still current. To make that likely, a hold delays writes and
 // refuses participants in between. Steps of the commit protocol pass, so that open transactions can finish.
 //
-// A hold for searches (docs/decisions/0107) only refuses participants, and has no pin.
+// A hold for searches (docs/decisions/0108) only refuses participants, and has no pin.
 
 // maxPins bounds the pins of a shard, because each keeps old memtables in memory. A further pin replaces the oldest,
 // which usually belongs to a client that reads its listing slowly.

@@ -2,7 +2,7 @@ package gather
 
 import "github.com/katakv/katakv"
 
-// An atomic round sees no part of a cross-shard transaction (docs/decisions/0107). Each shard gets a settled index:
+// An atomic round sees no part of a cross-shard transaction (docs/decisions/0108). Each shard gets a settled index:
 // that of an entry which was committed before the round was sent to any shard. It answers only if it has applied no
 // transaction to the documents after that entry. Every transaction in any view was then prepared on all its shards
 // before their read barriers, which wait for it.
