@@ -66,6 +66,9 @@ type Request struct {
 	wait *wait
 	// blockedAt is when a blocking command was first evaluated, in milliseconds since 1970, as in tickets.
 	blockedAt int64
+	// detained is set while it waits for a lock, a ticket or a later entry, and so is in no queue of blocked clients.
+	// It keeps its place ahead of tickets meanwhile.
+	detained bool
 	// Caller belongs to the submitter. The completion returns it unchanged.
 	Caller any
 }

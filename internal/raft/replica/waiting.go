@@ -258,6 +258,7 @@ func (w *writePath) mayWait(req *Request, result *kv.Result) bool {
 	if !req.waits() {
 		return false
 	}
+	req.detained = false
 	op, replies := &req.Operations[0], result.Replies
 	if op.Wait.Ticket != nil {
 		replies[0] = w.takeTurn(req, &replies[0])
@@ -303,6 +304,7 @@ func (w *writePath) settleWaits() {
 		for _, x := range l.waits {
 			if !x.over {
 				w.waits.end(x)
+				x.detained = true
 				w.proposals.queue = append(w.proposals.queue, x.Request)
 			}
 		}
@@ -394,7 +396,7 @@ func (w *writePath) serve(l *waitQueue, requests []evaluated) ([]evaluated, erro
 			return nil, err
 		}
 		replies := result.Replies
-		// The entry is full. settleWaits queues the remaining clients for the next one.
+		// The entry is full, or a key is locked. settleWaits queues the remaining clients for the next one.
 		if len(replies) == 0 {
 			w.waits.unserved = append(w.waits.unserved, l)
 			break

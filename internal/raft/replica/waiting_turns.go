@@ -89,22 +89,18 @@ func (l *line) observe(elements int) {
 	l.elements, l.filled = elements, elements > 0
 }
 
-// turns returns how many clients of a ticket's node may pop now. local are the waits for the key at this leader.
+// turns returns how many clients of a ticket's node may pop now. local are the arrivals of the leader's own clients, in
+// ascending order.
 //
 // A node may have clients that only its next ticket will show. Younger clients wait for that ticket, unless the key is
 // busy: jobs would pile up meanwhile. A busy key also offers the elements that no ticket claims.
-func (l *line) turns(t *ticket, local []*wait) int {
+func (l *line) turns(t *ticket, local []int64) int {
 	offered := min(l.elements, 1)
 	if l.busy || l.burst {
 		offered = l.elements
 	}
-	localAhead := 0
 	for i, arrival := range t.Arrivals {
-		for ; len(local) > 0 && (local[0].over || local[0].blockedAt <= arrival); local = local[1:] {
-			if !local[0].over {
-				localAhead++
-			}
-		}
+		localAhead, _ := slices.BinarySearch(local, arrival+1) // they win a tie
 		ahead := i + localAhead
 		for _, other := range l.tickets {
 			if other == t {
@@ -123,7 +119,7 @@ func (l *line) turns(t *ticket, local []*wait) int {
 	if !l.busy {
 		return len(t.Arrivals)
 	}
-	unclaimed := offered - localAhead - len(local)
+	unclaimed := offered - len(local)
 	for _, other := range l.tickets {
 		unclaimed -= len(other.Arrivals)
 	}
@@ -160,17 +156,49 @@ func (w *writePath) takeTurn(req *Request, found *command.Reply) command.Reply {
 	}
 	t.Ticket, t.seen = next, w.cfg.now().Monotonic
 	l.observe(int(found.Int))
-	var local []*wait
-	for _, q := range waits.byKey[key.key] {
-		if q.takes && q.of == key.of {
-			local = q.waits
-		}
-	}
-	n := l.turns(t, local)
+	n := l.turns(t, w.localArrivals(key, l.elements))
 	if n == 0 {
 		return timeoutReply
 	}
 	return command.IntReply(int64(n))
+}
+
+// localArrivals returns since when the pops at this leader have waited for a key, in ascending order. It may leave out
+// those for which the key has too few elements.
+func (w *writePath) localArrivals(key lineKey, elements int) (arrivals []int64) {
+	for _, q := range w.waits.byKey[key.key] {
+		if !q.takes || q.of != key.of {
+			continue
+		}
+		for _, x := range q.waits {
+			if len(arrivals) == elements {
+				break
+			}
+			if !x.over {
+				arrivals = append(arrivals, x.blockedAt)
+			}
+		}
+	}
+	for _, requests := range [...][]*Request{w.blocked.requests, w.proposals.queue} {
+		for _, req := range requests {
+			if req.detained && req.takesFrom(key) {
+				arrivals = append(arrivals, req.blockedAt)
+			}
+		}
+	}
+	slices.Sort(arrivals)
+	return arrivals
+}
+
+// takesFrom reports whether a blocking command pops from a key.
+func (r *Request) takesFrom(key lineKey) bool {
+	op := &r.Operations[0]
+	for i := range op.Wait.Keys {
+		if op.Wait.Takes && lineKeyOf(op, i) == key {
+			return true
+		}
+	}
+	return false
 }
 
 // line returns the line of a key, and creates it if it is missing. The caller must then add a ticket.
@@ -248,7 +276,7 @@ func (w *writePath) yieldsToTicket(req *Request) bool {
 		return false
 	}
 	op := &req.Operations[0]
-	req.blockedAt = cmp.Or(req.blockedAt, w.cfg.now().Wall)
+	req.blockedAt, req.detained = cmp.Or(req.blockedAt, w.cfg.now().Wall), true // until mayWait has its result
 	if len(w.waits.lines) == 0 || !op.Wait.Takes || w.timedOut(req) {
 		return false
 	}

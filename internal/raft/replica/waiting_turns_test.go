@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // nodes is a leader whose list q has clients of other nodes. By its wall clock, its own clients arrive at 1,000.
@@ -129,6 +130,23 @@ func TestPopYieldsToATicketOnItsOtherKey(t *testing.T) {
 	n.run(do("lpop", "q"))
 	n.send(2)
 	n.expect(late, "q b ")
+}
+
+// TestDetainedPopKeepsItsPlace has a pop's turn come while a transaction has locked its other key.
+func TestDetainedPopKeepsItsPlace(t *testing.T) {
+	n := newNodes(t)
+	n.send(2, 1)
+	local := n.run(do("blmove", "q", "a", "LEFT", "LEFT", "0"))
+	younger := n.send(3, 1001)
+	n.lock(payment, do("del", "a"))
+	n.run(do("rpush", "q", "first", "second"))
+	n.send(2)
+	n.expectTurns(younger, 0)
+
+	n.step(txn.StepCommit)
+	n.settle()
+	n.expect(local, "first")
+	n.expectTurns(younger, 1)
 }
 
 func TestLostTicketHoldsNobodyBack(t *testing.T) {
