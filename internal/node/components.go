@@ -109,6 +109,7 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 	n.accesses = &accessReports{host: h, stats: n.accessStats, wake: make(chan struct{}, 1)}
 	n.blocking = blocking.New(n.ctx, blocking.Config{
 		Execute: n.executeStage, Topology: n.Topology, Go: n.group.Start, Hold: new(n.Memory.NewTurn()).Hold,
+		HasLeader: n.reactor.HasLeader,
 	})
 	n.executor = executor.New(executor.Config{
 		Host:    executorHost{h, make(chan struct{}, computingLanes(n.cfg.MemoryBytes)), make(chan *executor.Lane)},

@@ -34,6 +34,8 @@ type Config struct {
 	// Execute fills in the replies of a batch. A blocking operation in one slot ends with ctx.
 	Execute  func(ctx context.Context, batch *router.Batch)
 	Topology func() *router.Topology
+	// HasLeader reports whether the shard of a slot seems to have a leader.
+	HasLeader func(katakv.Slot) bool
 	// Go starts a goroutine. It returns false if the node is stopping.
 	Go func(func()) bool
 	// Hold sets the memory of all queues, and returns false if the node has no room for it. It must not block.
@@ -85,17 +87,9 @@ func (h *Hub) Run(ctx context.Context, batch *router.Batch) {
 		if !call.Reply.LacksSlots() {
 			return
 		}
-		shortenTimeout(&call.Operation, clock.Monotonic()-began) // the shard was split
+		call.Operation.Wait = call.Operation.Wait.After(clock.Monotonic() - began) // the shard was split
 	}
 	h.runAcrossShards(ctx, batch)
-}
-
-// shortenTimeout deducts from the timeout of a blocking command the time for which it has waited already.
-func shortenTimeout(op *command.Operation, waited time.Duration) {
-	if op.Wait != nil && op.Wait.Timeout > 0 {
-		op.Wait = new(*op.Wait)
-		op.Wait.Timeout = max(op.Wait.Timeout-waited, time.Millisecond)
-	}
 }
 
 // runAcrossShards is [Hub.Run] for keys in several shards. A stream read without BLOCK needs one attempt. Other

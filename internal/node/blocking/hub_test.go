@@ -2,6 +2,7 @@ package blocking_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -48,6 +49,10 @@ type cluster struct {
 	sent                map[string]bool // the names of operations
 	// elected is closed when the shard has a leader again; nil: it has one.
 	elected chan struct{}
+	// lost, unless nil, is the only shard that is without a leader until then.
+	lost *placement.Shard
+	// othersKey is a key whose elements are for a client of another node: its watches do not end.
+	othersKey string
 	// betweenCalls, unless nil, runs before each call of a batch but the first, unless the batch is atomic.
 	betweenCalls func() (wrote bool)
 }
@@ -73,6 +78,7 @@ func inCluster(t *testing.T, test func(*testing.T, *cluster)) {
 		})
 		c.hub = blocking.New(t.Context(), blocking.Config{
 			Execute: c.execute, Topology: func() *router.Topology { return c.topology }, Go: goroutines.Start,
+			HasLeader: func(s katakv.Slot) bool { return c.electionFor(s) == nil },
 			Hold: func(bytes int) bool {
 				c.held.Store(int64(bytes))
 				return !c.isFull.Load()
@@ -109,7 +115,8 @@ func (c *cluster) execute(ctx context.Context, batch *router.Batch) {
 		batch.Calls[i].Reply, _, _ = c.store.Execute(&batch.Calls[i].Operation)
 	}
 	call := &batch.Calls[0]
-	for batch.Waits() && call.Reply.NoElements() && ctx.Err() == nil {
+	isHeld := func() bool { return string(call.Operation.Key(0)) == c.othersKey }
+	for batch.Waits() && (call.Reply.NoElements() || isHeld()) && ctx.Err() == nil {
 		written := c.written
 		c.watches++
 		c.mu.Unlock()
@@ -123,11 +130,24 @@ func (c *cluster) execute(ctx context.Context, batch *router.Batch) {
 	}
 }
 
+// electionFor returns the channel that is closed when the shard of a slot has a leader again, or nil if it has one.
+func (c *cluster) electionFor(s katakv.Slot) chan struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.lost != nil && !c.lost.Slots.Contains(s) {
+		return nil
+	}
+	return c.elected
+}
+
 // awaitLeader waits for a leader as long as the router would.
 func (c *cluster) awaitLeader(ctx context.Context, batch *router.Batch) (led bool) {
-	c.mu.Lock()
-	elected := c.elected
-	c.mu.Unlock()
+	var elected chan struct{}
+	for _, call := range batch.Calls {
+		for i := range call.Operation.NumKeys() {
+			elected = cmp.Or(elected, c.electionFor(call.Operation.KeySlot(i)))
+		}
+	}
 	if elected == nil {
 		return true
 	}
@@ -397,6 +417,33 @@ func TestBacklogIsDrainedByPriority(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// TestTurnIsForOneKey has a client of another node wait longer for the first key.
+func TestTurnIsForOneKey(t *testing.T) {
+	inCluster(t, func(_ *testing.T, c *cluster) {
+		c.othersKey = "a"
+		c.block(1, "blpop a b 0")
+		c.writeUnnoticed("rpush a taken")
+		c.write("rpush b left")
+		c.want(50*roundTrip, 0, "")
+		c.write("lpop a")
+		c.want(10*roundTrip, 1, "b left")
+	})
+}
+
+func TestLaterKeyNeedsNoLeader(t *testing.T) {
+	for _, key := range []string{"a", "b"} {
+		for _, jobs := range []int{1, 100} {
+			inCluster(t, func(_ *testing.T, c *cluster) {
+				c.write("rpush " + key + strings.Repeat(" job", jobs))
+				c.lost, _ = c.topology.ShardAt(slot.Of([]byte("c")))
+				defer c.loseLeader()()
+				c.block(1, "blpop a b c 0")
+				c.want(0, 1, key+" job")
+			})
+		}
 	}
 }
 

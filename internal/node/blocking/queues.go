@@ -53,6 +53,8 @@ type queue struct {
 	relayed bool
 	// turn is the arrival up to which clients may pop, or zero. It lasts until the sweep turnEnds at most.
 	turn, turnEnds uint64
+	// serial is set if the turn is for one client.
+	serial bool
 	// spare is how many further pops need no turn, because the key has more elements than blocked clients.
 	spare int64
 	// unused is set by a sweep that finds no client. The queue lasts until the next one, since workers return at once.

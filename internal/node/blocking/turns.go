@@ -1,8 +1,6 @@
 package blocking
 
 import (
-	"slices"
-
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
 )
@@ -26,14 +24,29 @@ const (
 // takesTurns reports whether the clients of a source pop from a list or sorted set.
 func (s *source) takesTurns() bool { return s.of != command.TypeStream }
 
-// claimKey returns the client's first key on which it has its turn, or that has a surplus. It returns -1 if there is
-// none: the client must not pop then.
-func (c *client) claimKey() int {
-	i := slices.IndexFunc(c.places, func(p place) bool { return c.arrival <= p.turn || p.spare > 0 })
-	if i >= 0 {
-		c.places[i].spare--
+// claim is the right of a client to pop from one of its keys.
+type claim struct {
+	key int // its position
+	// serial is set if the key's leader serves clients one at a time. The elements of earlier keys are then for those
+	// that have their turn there. Otherwise clients pop concurrently, and each takes the first element that it finds.
+	serial bool
+}
+
+// noClaim is the claim of a client that must not pop.
+var noClaim = claim{key: -1}
+
+// claimFrom claims the client's first key, from a position on, on which it has its turn or that has a surplus.
+func (c *client) claimFrom(first int) claim {
+	for i := first; i < len(c.places); i++ {
+		p := c.places[i]
+		if c.arrival > p.turn && p.spare <= 0 {
+			continue
+		}
+		serial := p.serial && p.spare <= 0
+		p.spare--
+		return claim{key: i, serial: serial}
 	}
-	return i
+	return noClaim
 }
 
 // eachInTurn iterates over the clients whose turn it is.
@@ -50,7 +63,7 @@ func (q *queue) eachInTurn(yield func(*client) bool) {
 func (qs *queues) beginTurn(w *watch, n int) {
 	q := w.queue
 	q.turn, q.turnEnds = w.listed[min(n, len(w.listed))-1], qs.sweeps+turnSweeps
-	q.spare = max(q.spare, int64(n-len(w.listed)))
+	q.serial, q.spare = n == 1, max(q.spare, int64(n-len(w.listed)))
 	unlisted := max(q.spare, 0)
 	for c := range q.each {
 		if c.arrival > q.turn {

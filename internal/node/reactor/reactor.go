@@ -268,6 +268,13 @@ func (m *Reactor) Transactions() coordinator.Stats {
 	return m.router.Transactions()
 }
 
+// HasLeader is [router.Router.HasLeader].
+func (m *Reactor) HasLeader(s katakv.Slot) bool {
+	m.locks.Router.Lock()
+	defer m.locks.Router.Unlock()
+	return m.router.HasLeader(s)
+}
+
 // Awaited reports whether a client or peer still waits for the answer to a request that a core has.
 func (m *Reactor) Awaited(r *replica.Request) bool {
 	m.locks.Router.Lock()

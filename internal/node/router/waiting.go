@@ -29,6 +29,12 @@ const forever = time.Duration(math.MaxInt64)
 // Waits reports whether a batch is a single operation that waits for elements.
 func (b *Batch) Waits() bool { return len(b.Calls) == 1 && b.Calls[0].Operation.Wait != nil }
 
+// HasLeader reports whether the shard of a slot has a known leader that is not suspected. The router must have a map.
+func (r *Router) HasLeader(s katakv.Slot) bool {
+	shard, _ := r.cluster.topology.ShardAt(s)
+	return r.cluster.liveLeader(shard.ID) != 0
+}
+
 // origin identifies a forward of a peer that waits here.
 type origin struct {
 	node katakv.NodeID

@@ -2,6 +2,7 @@ package command
 
 import (
 	"slices"
+	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -31,6 +32,24 @@ type Wait struct {
 	MinIdle int64
 	// Ticket is set if a node waits on behalf of its blocked clients.
 	Ticket *Ticket
+}
+
+// After returns the rest of a wait that has lasted for some time. If its timeout has passed, the rest is the shortest
+// wait, so that the command looks at its keys once more. w may be nil, and is not changed.
+func (w *Wait) After(waited time.Duration) *Wait {
+	if w == nil || w.Timeout == 0 {
+		return w
+	}
+	rest := *w
+	rest.Timeout = max(w.Timeout-waited, time.Millisecond)
+	return &rest
+}
+
+// Briefly returns a copy of the wait with the shortest timeout.
+func (w *Wait) Briefly() *Wait {
+	brief := *w
+	brief.Timeout = time.Millisecond
+	return &brief
 }
 
 // Ticket holds the places of one node's clients among all that are blocked on a key.
