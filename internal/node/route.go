@@ -106,7 +106,7 @@ func (n *Node) runClientBatch(ctx context.Context, batch *router.Batch) channels
 		defer func() { <-n.readingScripts }()
 	}
 	if n.fence.Needed(batch) {
-		n.dispatchFenced(ctx, batch)
+		n.fence.Run(ctx, batch, n.dispatch)
 	} else {
 		n.dispatch(ctx, batch)
 	}
@@ -158,11 +158,6 @@ func (n *Node) AskWith(ctx context.Context, level katakv.Consistency, ops []comm
 	}
 	n.execute(ctx, &router.Batch{Mode: router.Forward, Calls: calls, Read: level})
 	return calls
-}
-
-// dispatchFenced is [Node.dispatch] behind the read fence of a standby.
-func (n *Node) dispatchFenced(ctx context.Context, batch *router.Batch) {
-	n.fence.Run(ctx, *batch, func(ctx context.Context, fenced router.Batch) { n.dispatch(ctx, &fenced) })
 }
 
 // dispatch chooses how to execute a client's batch, once its script hashes are resolved, and waits for the replies. A

@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
@@ -30,8 +31,12 @@ func hasFence(m *placement.Map) bool {
 // reads and may touch several keys. It could then see a half-applied cut of the primary cluster. Commands on the whole
 // keyspace do not count. They may outlast the time between two cuts, so only their snapshot is taken there.
 func (f *Fence) Needed(batch *router.Batch) bool {
-	if !hasFence(f.Host.Topology().Map) || batch.Read.Level != katakv.LevelStrong || batch.Meta || batch.Waits() {
+	if !hasFence(f.Host.Topology().Map) || batch.Read.Level != katakv.LevelStrong || batch.Meta {
 		return false
+	}
+	if batch.Waits() { // a standby rejects blocking writes
+		op := &batch.Calls[0].Operation
+		return !op.Writes() && op.NumKeys() > 1
 	}
 	keys := 0
 	for i := range batch.Calls {
@@ -46,7 +51,31 @@ func (f *Fence) Needed(batch *router.Batch) bool {
 // Run executes a batch on a standby cluster by calling run, and retries if replicated changes (a cut of the primary
 // cluster) were applied meanwhile. So the replies never show a half-applied cut. If no attempt succeeds in time, the
 // batch is rejected.
-func (f *Fence) Run(ctx context.Context, batch router.Batch, run func(context.Context, router.Batch)) {
+func (f *Fence) Run(ctx context.Context, batch *router.Batch, run func(context.Context, *router.Batch)) {
+	if !batch.Waits() {
+		f.runBetweenCuts(ctx, batch, run)
+		return
+	}
+	// A blocking XREAD outlasts cuts. So it waits without the fence, and once it has found entries, reads again with
+	// the fence. By then ids have replaced its $.
+	call := &batch.Calls[0]
+	wait, began := call.Operation.Wait, clock.Monotonic()
+	for {
+		run(ctx, batch)
+		if call.Reply.NoElements() || call.Reply.Err != nil {
+			return
+		}
+		call.Operation.Wait, call.Reply = wait.Briefly(), command.Reply{}
+		f.runBetweenCuts(ctx, batch, run)
+		if !call.Reply.NoElements() {
+			return
+		}
+		call.Operation.Wait = wait.After(clock.Monotonic() - began) // a cut has deleted the entries
+	}
+}
+
+// runBetweenCuts is [Fence.Run] for a batch that ends soon.
+func (f *Fence) runBetweenCuts(ctx context.Context, batch *router.Batch, run func(context.Context, *router.Batch)) {
 	calls := slices.Clone(batch.Calls)
 	var atomic router.Atomic
 	if batch.Atomic != nil {
@@ -58,7 +87,7 @@ func (f *Fence) Run(ctx context.Context, batch router.Batch, run func(context.Co
 		if copy(batch.Calls, calls); batch.Atomic != nil {
 			*batch.Atomic = atomic
 		}
-		run(ctx, batch)
+		run(ctx, new(*batch))
 	})
 	if err != nil {
 		batch.Refuse(err)
