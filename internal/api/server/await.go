@@ -49,8 +49,7 @@ func (r *request) runBlocking(op *command.Operation, e envelope) {
 		}
 	}
 	if op.Wait != nil && (draining || !hasRoom) {
-		op.Wait = new(*op.Wait)
-		op.Wait.Timeout = time.Millisecond
+		op.Wait = op.Wait.Briefly()
 	}
 	// Queue workers exit if a write fails, so the router retries this connection's writes from now on. The command is
 	// offered to hot keys and MONITOR here, and sampled keeps that from happening again afterwards.

@@ -41,6 +41,8 @@ type fakeBackend struct {
 	topo     *router.Topology
 	// before, if set, runs before each batch, with its size.
 	before func(ctx context.Context, calls int)
+	// parks makes the next command wait for the end of its context, without a look at its keys.
+	parks atomic.Bool
 	// written, if set, is shown each write.
 	written func(*command.Operation)
 	// capacity, if set, is how many calls of a batch are answered. Later reads are postponed.
@@ -227,6 +229,12 @@ func (b *fakeBackend) readsAtOnce(batch router.Batch) bool {
 func (b *fakeBackend) Execute(ctx context.Context, mode router.Mode, calls []router.Call) {
 	if b.before != nil {
 		b.before(ctx, len(calls))
+	}
+	parks := b.parks.Swap(false)
+	if parks {
+		<-ctx.Done()
+		calls[0].Reply = command.Reply{Kind: command.ReplyNilArray}
+		return
 	}
 	topo := b.Topology()
 	for i := range calls {

@@ -18,7 +18,12 @@ import (
 func (w *blockingCall) runBetweenPauses(ctx context.Context, r *request, batch *router.Batch) {
 	began := clock.Monotonic()
 	for w.runUntilPause(ctx, r, batch) {
-		w.rewind(&batch.Calls[0], began)
+		if w.timesOutInPause(ctx, r, began) {
+			return
+		}
+		call := &batch.Calls[0]
+		call.Operation, call.Reply = w.op, command.Reply{}
+		call.Operation.Wait = w.op.Wait.After(clock.Monotonic() - began)
 	}
 }
 
@@ -42,13 +47,31 @@ func (w *blockingCall) runUntilPause(ctx context.Context, r *request, batch *rou
 	return wait.Err() != nil && ctx.Err() == nil && reply.NoElements()
 }
 
-// rewind prepares an interrupted call for another run, with the rest of its timeout.
-func (w *blockingCall) rewind(call *router.Call, began time.Duration) {
-	call.Operation, call.Reply = w.op, command.Reply{}
-	if wait := *w.op.Wait; wait.Timeout > 0 {
-		wait.Timeout = max(wait.Timeout-(clock.Monotonic()-began), time.Millisecond)
-		call.Operation.Wait = &wait
+// timesOutInPause waits for the end of the pause or the timeout of an interrupted pop, and reports whether its nil
+// reply is final. The pop may not have seen its keys yet, so they must be absent. Otherwise it runs after the pause.
+func (w *blockingCall) timesOutInPause(ctx context.Context, r *request, began time.Duration) bool {
+	wait, pauses := w.op.Wait, r.server.pauses
+	if wait.Timeout == 0 || wait.Group != "" { // the streams of a group are never absent
+		return false
 	}
+	untilTimeout, cancel := context.WithTimeout(ctx, wait.After(clock.Monotonic()-began).Timeout)
+	defer cancel()
+	_, err := pauses.Admit(untilTimeout, nil, true)
+	if err == nil {
+		pauses.Finish(true)
+		return false
+	}
+	if ctx.Err() != nil {
+		return false
+	}
+	keys := make([][]byte, wait.Keys)
+	for i := range keys {
+		keys[i] = w.op.Key(i)
+	}
+	calls := []router.Call{{Operation: command.New("exists", keys...)}}
+	calls[0].Operation.DB = w.op.DB
+	r.Forward(calls)
+	return calls[0].Reply.Err == nil && calls[0].Reply.Int == 0
 }
 
 // interruptForPause ends the present wait of a blocked pop. w may be nil.

@@ -81,6 +81,26 @@ func TestPauseAwaitsRunningPops(t *testing.T) {
 	})
 }
 
+// TestBlockedPopTimesOutInAPause also checks that a pop which has not seen its element waits for the end of the pause.
+func TestBlockedPopTimesOutInAPause(t *testing.T) {
+	for key, want := range map[string]time.Duration{"absent": 2 * time.Second, "jobs": 4 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			n := startNodeOn(t, memnet.Listen(), router.Forward, nil)
+			worker, operator := run(t, n.address(), "RPUSH jobs a => :1"), connect(t, n.address())
+			began := time.Now()
+			n.backend.parks.Store(true)
+			worker.send(encode("BLPOP", key, "2"))
+			synctest.Wait()
+			runSteps(t, operator, []step{{"CLIENT PAUSE 4000 WRITE", "+OK"}})
+			reply := worker.next()
+			waited := time.Since(began).Truncate(time.Second) // virtual time
+			if popped := strings.Contains(reply, "jobs"); waited != want || popped != (key == "jobs") {
+				t.Errorf("%s: got %s after %v, want %v", key, reply, waited, want)
+			}
+		})
+	}
+}
+
 // TestPauseAwaitsTheWritesOfOtherNodes also checks that a write which outlasts the wait prevents OK.
 func TestPauseAwaitsTheWritesOfOtherNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
