@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -25,7 +26,8 @@ type waits struct {
 	// still contain some that are over.
 	order []*wait
 	byKey map[string][]*waitQueue
-	left  int // number of waits that are not over
+	left  int    // number of waits that are not over
+	added uint64 // number of the last wait
 	// byID finds the waits that have a request id. Their node may send them again after it has lost the connection.
 	byID map[string]*wait
 	// tried lists the waits that the entry being evaluated has changed, so that undo can restore them if Raft refuses
@@ -65,8 +67,9 @@ type waitQueue struct {
 // wait is a request that waits for elements, until it is over.
 type wait struct {
 	*Request
-	over  bool
-	woken bool // it is in waits.woken
+	number uint64 // in the order of arrival
+	over   bool
+	woken  bool // it is in waits.woken
 }
 
 // tried is an undo record: a wait that the entry being evaluated has changed, with its earlier value.
@@ -92,7 +95,8 @@ func (w *waits) add(req *Request) *wait {
 		w.byKey, w.byID = make(map[string][]*waitQueue), make(map[string]*wait)
 	}
 	// The wait starts as over and is activated by change below, so that undo ends it again.
-	next := &wait{Request: req, over: true}
+	w.added++
+	next := &wait{Request: req, number: w.added, over: true}
 	req.wait = next
 	op := &req.Operations[0]
 	if op.Idempotent != nil {
@@ -173,7 +177,8 @@ func (w *waits) change(x *wait, to wait) {
 	w.set(x, to)
 }
 
-// set overwrites the wait of a blocked client, and keeps left, the number of waits that are not over, correct.
+// set overwrites the wait of a blocked client, except its number. It keeps left, the count of waits that are not over,
+// correct.
 func (w *waits) set(x *wait, to wait) {
 	switch {
 	case x.over && !to.over:
@@ -181,6 +186,7 @@ func (w *waits) set(x *wait, to wait) {
 	case !x.over && to.over:
 		w.left--
 	}
+	to.number = x.number
 	*x = to
 }
 
@@ -300,112 +306,21 @@ func (w *writePath) settleWaits() {
 			}
 		}
 	}
+	var requeued []*wait
 	for _, l := range again {
 		for _, x := range l.waits {
 			if !x.over {
 				w.waits.end(x)
-				x.detained = true
-				w.proposals.queue = append(w.proposals.queue, x.Request)
+				requeued = append(requeued, x)
 			}
 		}
+	}
+	slices.SortFunc(requeued, func(a, b *wait) int { return cmp.Compare(a.number, b.number) })
+	for _, x := range requeued {
+		x.detained = true
+		w.proposals.queue = append(w.proposals.queue, x.Request)
 	}
 	for _, req := range w.waits.settle() {
 		w.refuse(req, katakv.Errorf(katakv.CodeTryAgain, "superseded by a retry with the same request id"))
 	}
-}
-
-// serveWaiting serves the clients that are blocked on keys which were written since its last call, within the entry at
-// index that is being evaluated. Commands that take elements, like BLPOP, are executed and appended to requests.
-// Blocking reads, like XREAD, are woken to run once the entry is applied. A served command, like BLMOVE, may write
-// another awaited key, so the loop continues until no changed key is left.
-func (w *writePath) serveWaiting(requests []evaluated, index katakv.Index) ([]evaluated, error) {
-	if w.waits.left == 0 {
-		return requests, nil
-	}
-	changed := w.evaluator.Changed()
-	for len(changed) > 0 {
-		now := changed[0]
-		if l := w.waits.lines[lineKey{now.Key, now.Type}]; l != nil {
-			l.filled = true
-		}
-		for _, l := range w.waits.byKey[now.Key] {
-			var err error
-			switch {
-			// A consumer group read is also executed if the key holds no stream any more, so that it fails.
-			case l.takes && (l.of == now.Type || l.group != ""):
-				requests, err = w.serve(l, requests)
-			case l.of == now.Type && w.evaluator.MayHaveNewEntries(now.Key):
-				w.waits.wake(l, index)
-			}
-			if err != nil {
-				return nil, err
-			}
-		}
-		// The served commands have changed this key too, but left nothing in it for other clients, so it is skipped.
-		again := slices.DeleteFunc(w.evaluator.Changed(), func(c kv.Changed) bool { return c.Key == now.Key })
-		changed = append(changed[1:], again...)
-	}
-	return requests, nil
-}
-
-// servingDue reports whether an evaluation is needed for the requests that wait for idle entries, or behind tickets.
-func (w *writePath) servingDue() bool {
-	due := w.waits.claimsDue && w.waits.left > 0 || len(w.waits.reopened) > 0
-	return due && !w.raft.refusing && w.mayEvaluate()
-}
-
-// serveClaims serves the blocked stream consumers that claim pending entries once those have been idle long enough, and
-// appends them to requests. That happens by time alone, without a write, so it is checked once for each tick.
-func (w *writePath) serveClaims(requests []evaluated) (_ []evaluated, err error) {
-	if !w.waits.claimsDue {
-		return requests, nil
-	}
-	w.waits.claimsDue = false
-	for _, l := range w.waits.claiming {
-		if requests, err = w.serve(l, requests); err != nil {
-			return nil, err
-		}
-	}
-	w.evaluator.Changed() // discards the changed keys: a claim adds nothing for other blocked clients
-	return requests, nil
-}
-
-// serve executes the commands of the clients that are blocked in one queue, oldest first, and appends those that get
-// elements to requests. It stops at the first that finds nothing, since the rest would find nothing either, and at the
-// first that must wait for the clients of a ticket.
-func (w *writePath) serve(l *waitQueue, requests []evaluated) ([]evaluated, error) {
-	if w.target.Closed { // the cluster is read-only: the next tick refuses these clients
-		return requests, nil
-	}
-	for _, x := range l.waits {
-		if x.over {
-			continue
-		}
-		if w.waits.lines[lineKey{l.key, l.of}].precedes(x.Request) {
-			break
-		}
-		overtakes, err := w.wouldOvertake(x.Request, lineKey{l.key, l.of})
-		if err != nil {
-			return nil, err
-		}
-		if overtakes {
-			break
-		}
-		result, err := w.evaluator.Execute(x.Operations, kv.Options{DefersLongReads: x.deferrals < maxDeferrals})
-		if err != nil {
-			return nil, err
-		}
-		replies := result.Replies
-		// The entry is full, or a key is locked. settleWaits queues the remaining clients for the next one.
-		if len(replies) == 0 {
-			w.waits.unserved = append(w.waits.unserved, l)
-			break
-		}
-		if replies[0].NoElements() {
-			break
-		}
-		w.waits.end(x)
-		requests = append(requests, evaluated{Request: x.Request, replies: replies, bytes: replies[0].Bytes()})
-	}
-	return requests, nil
 }

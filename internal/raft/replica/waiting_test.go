@@ -81,6 +81,35 @@ func TestTheLongestWaitingIsServedFirst(t *testing.T) {
 	}
 }
 
+// TestKeysThatAreFilledTogetherKeepTheOrder has clients with different keys, and fills those in either order.
+func TestKeysThatAreFilledTogetherKeepTheOrder(t *testing.T) {
+	pushes := []command.Operation{do("rpush", "{q}urgent", "x"), do("rpush", "q", "a", "b"), do("rpush", "{q}own", "y")}
+	for range 2 {
+		a := newAlone(t)
+		first, second := a.submit(do("blpop", "{q}urgent", "0")), a.submit(do("blpop", "q", "0"))
+		third := a.submit(do("blpop", "{q}urgent", "q", "{q}own", "0"))
+		a.sync()
+		a.submit(pushes...)
+		a.sync()
+		a.expect(first, "{q}urgent x ")
+		a.expect(second, "q a ")
+		a.expect(third, "q b ")
+		slices.Reverse(pushes)
+	}
+}
+
+// TestMoveRefillsAKeyThatWasServed has the older clients find their list emptied before the younger one moves into it.
+func TestMoveRefillsAKeyThatWasServed(t *testing.T) {
+	a := newAlone(t)
+	first, second := a.submit(do("blpop", "{q}next", "0")), a.submit(do("blpop", "{q}next", "0"))
+	a.submit(do("blmove", "q", "{q}next", "LEFT", "LEFT", "0"))
+	a.sync()
+	a.submit(do("rpush", "q", "moved"), do("rpush", "{q}next", "pushed"))
+	a.sync()
+	a.expect(first, "{q}next pushed ")
+	a.expect(second, "{q}next moved ")
+}
+
 // TestTheTargetOfAMoveIsNotWaitedFor has an element come to the list into which another client waits to move one. That
 // client must not keep it from those that wait for it.
 func TestTheTargetOfAMoveIsNotWaitedFor(t *testing.T) {

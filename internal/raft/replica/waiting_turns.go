@@ -325,26 +325,25 @@ func (w *writePath) serveReopened(requests []evaluated, index katakv.Index) (_ [
 	if len(w.waits.reopened) == 0 {
 		return requests, nil
 	}
+	var pops, reads []*waitQueue
 	for _, key := range slices.SortedFunc(maps.Keys(w.waits.reopened), lineKey.compare) {
-		queues := w.waits.byKey[key.key]
-		for _, q := range queues {
-			if !q.takes || q.of != key.of {
-				continue
-			}
-			requests, err = w.serve(q, requests)
-			if err != nil {
-				return nil, err
-			}
-		}
-		requests, err = w.serveWaiting(requests, index)
-		if err != nil {
-			return nil, err
-		}
-		for _, q := range queues {
-			if !q.takes && q.of == key.of {
-				w.waits.wake(q, index-1) // the entry may turn out to be empty
+		for _, q := range w.waits.byKey[key.key] {
+			switch {
+			case q.of != key.of:
+			case q.takes:
+				pops = append(pops, q)
+			default:
+				reads = append(reads, q)
 			}
 		}
 	}
-	return requests, nil
+	requests, err = w.serve(pops, requests)
+	if err != nil {
+		return nil, err
+	}
+	requests, err = w.serveWaiting(requests, index)
+	for _, q := range reads {
+		w.waits.wake(q, index-1) // the entry may turn out to be empty
+	}
+	return requests, err
 }
