@@ -146,15 +146,10 @@ func (p *planner) queues() (others []string, last, sink string) {
 	return p.listKeys[2:], p.listKeys[1], p.listKeys[0]
 }
 
-// addPoppers adds clients that each send one blocking pop. Waiters all have the same lists, like a pool of workers:
-// KataKV does not always keep the order of clients whose lists differ.
 func (p *planner) addPoppers(role role) {
 	others, last, sink := p.queues()
-	keys := append(p.sample(others, 1), last)
 	for range poppers {
-		if role != waiter {
-			keys = append(p.sample(others, 0), last)
-		}
+		keys := append(p.sample(others, 0), last)
 		p.add(role, 1, func() []*operation { return p.pop(keys, sink, harness.Patience/2) })
 	}
 }
