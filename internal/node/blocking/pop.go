@@ -152,8 +152,9 @@ func (p pop) takeFromAnyKey(ctx context.Context, blocked bool) (conclusive bool)
 	whole := call.Operation
 	whole.Wait = nil
 	p.take(ctx, whole, nil)
-	conclusive = !call.Reply.WrongType()                   // a new client must not rely on an attempt that ignores a key
-	ignoresType := blocked && call.Operation.Wait.Keys > 1 // as in Redis, only a new command fails with WRONGTYPE
+	// As in Redis, only a new command fails with WRONGTYPE. So it must not rely on an attempt that ignores a key.
+	conclusive = !call.Reply.WrongType()
+	ignoresType := blocked && call.Operation.Wait.Keys > 1
 	for ignoresType && call.Reply.WrongType() {
 		p.takeFromOwnType(ctx)
 	}

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/standbynode"
 	"github.com/katakv/katakv/internal/placement"
@@ -40,7 +39,7 @@ func TestBlockingReadSeesOneCut(t *testing.T) {
 		}
 		host := &standby{}
 		fence := standbynode.Fence{Host: host, Timeout: time.Hour}
-		batch := &router.Batch{Calls: []router.Call{{Operation: op}}, Read: katakv.Consistency{Level: katakv.LevelStrong}}
+		batch := &router.Batch{Calls: []router.Call{{Operation: op}}}
 		if !fence.Needed(batch) {
 			t.Fatal("the read has no fence")
 		}
