@@ -141,6 +141,8 @@ type Coordinator struct {
 
 	// lastUsers has, by the hash of a key, the newest transaction that uses it; see queue.go.
 	lastUsers map[uint32]*Transaction
+	// convoy is the newest transaction of the convoy, or nil; see convoy.go.
+	convoy *Transaction
 	// enqueued counts the transactions that have entered the queue.
 	enqueued uint64
 	// nextTurn is zero until a shard has reported the priority of a lock; see priority.go.

@@ -8,7 +8,7 @@
 //
 // Transactions of one coordinator that use the same key wait for each other, and those that wait are merged. One that
 // loses a conflict with that of another coordinator is repeated with a priority that lets it wait at the shards.
-// Under load, transactions on unrelated keys share one attempt as a group.
+// Under load, transactions on unrelated keys share one attempt as a group, or in a convoy after conflicts.
 // If a coordinator is lost, those on the participants' nodes finish what it has begun.
 //
 // [Coordinator] is a pure state machine: transactions, replies and the time in; requests for slots and finished

@@ -87,11 +87,16 @@ func (t *Transaction) mayJoinGroup() bool {
 	if t.place.ahead > 0 || t.contended && len(t.Watched) > 0 {
 		return false
 	}
+	return t.countKeys() <= maxMemberKeys
+}
+
+// countKeys returns how many keys the transaction names or watches, with repetitions.
+func (t *Transaction) countKeys() int {
 	keys := len(t.Watched)
 	for i := range t.Commands {
 		keys += t.Commands[i].NumKeys()
 	}
-	return keys <= maxMemberKeys
+	return keys
 }
 
 // beginGroups implements group commit: it combines the transactions that are ready into groups, and sends their

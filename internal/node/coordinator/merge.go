@@ -33,16 +33,21 @@ func (t *Transaction) sharedBytes() (n int) {
 	return n
 }
 
+// mayMerge reports whether a transaction, whose bytes are set, may be merged. It must watch no keys, because a changed
+// key would fail the others too.
+func (t *Transaction) mayMerge() bool {
+	return t.bytes > 0 && t.bytes <= maxMergedBytes && len(t.Watched) == 0
+}
+
 // merge appends the commands of t to a transaction that is already queued for one of t's keys, so that both commit in
-// one attempt. That raises the throughput on a hot key. It returns false if there is no suitable transaction. Neither
-// may watch keys, because a changed key would fail both.
+// one attempt. That raises the throughput on a hot key. It returns false if there is no suitable transaction.
 func (c *Coordinator) merge(t *Transaction) bool {
-	if t.bytes = t.sharedBytes(); t.bytes == 0 || t.bytes > maxMergedBytes || len(t.Watched) > 0 {
+	t.bytes = t.sharedBytes()
+	if !t.mayMerge() {
 		return false
 	}
 	into := c.youngestRival(t)
-	if into == nil || !into.place.waits || into.bytes == 0 || into.bytes+t.bytes > maxMergedBytes ||
-		len(into.Watched) > 0 {
+	if into == nil || !into.place.waits || !into.mayMerge() || into.bytes+t.bytes > maxMergedBytes {
 		return false
 	}
 	if len(into.Merged) == 0 {
@@ -59,6 +64,9 @@ func (c *Coordinator) merge(t *Transaction) bool {
 // after one that does. It returns nil if there is none. If t joins the youngest, that transaction still waits only for
 // older ones, so it cannot deadlock or starve.
 func (c *Coordinator) youngestRival(t *Transaction) (youngest *Transaction) {
+	if c.joinsConvoy(t) {
+		youngest = c.convoy
+	}
 	for database, key := range t.keys {
 		rival := c.lastUsers[hashOf(database, key)]
 		if rival == nil {

@@ -64,6 +64,9 @@ func (c *Coordinator) enqueue(t *Transaction) (waits bool) {
 	c.enqueued++
 	t.place.number = c.enqueued
 	c.registerKeys(t, t)
+	if c.joinsConvoy(t) {
+		c.extendConvoy(t)
+	}
 	if t.place.waits = t.place.ahead > 0; t.place.waits {
 		// After half of its time, the transaction begins anyway if the queue is stuck: see keepsWaiting.
 		t.repeatAt, t.contended = c.now+(t.RepeatUntil-c.now)/2, true
@@ -145,6 +148,9 @@ func (c *Coordinator) unlocked(a *attempt) {
 func (c *Coordinator) dequeue(t *Transaction) {
 	if !t.answered || t.place.locking > 0 {
 		return
+	}
+	if c.convoy == t {
+		c.convoy = nil
 	}
 	left := t.place
 	t.place = place{}
