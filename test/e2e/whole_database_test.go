@@ -253,3 +253,27 @@ func TestListingsInTransactionsAreIsolated(t *testing.T) {
 	clients.await(10)
 	clients.stop()
 }
+
+// A shard that has many other keys answers a listing in several steps.
+func TestListingsOfOneShardSeeOneSnapshot(t *testing.T) {
+	const others = 3000
+	c := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 1})
+	fill := []any{"MSET"}
+	for i := range others {
+		fill = append(fill, i, "x")
+	}
+	harness.Do(t, harness.Dial(t, c.Nodes[0].Plain), fill...)
+	clients := newRepeaters(t, c)
+	startMovers(t, clients)
+	scanned := func(reply client.Value) int { return lengthOf(reply.Elems[1]) }
+	scan := []any{"SCAN", 0, "MATCH", "moving:*", "COUNT", 2 * others}
+	clients.start(samePipeline(scan), wantCount(scanned, movingKeys, movingKeys))
+	for range 50 {
+		answer, err := harness.HTTPDo(http.MethodGet, c.Nodes[0].HTTP, "/v1/kv?prefix=moving:", nil)
+		if err != nil || bytes.Count(answer.Body, []byte("moving:")) != movingKeys {
+			t.Fatalf("got the listing %s (%v), want %d keys", answer.Body, err, movingKeys)
+		}
+	}
+	clients.await(100)
+	clients.stop()
+}

@@ -44,7 +44,7 @@ type lastLine struct {
 	AgeMs *int64 `json:"ageMs,omitempty"`
 	// Session is the session token after all pages.
 	Session string `json:"session,omitempty"`
-	// SnapshotLost says that the listing began on a snapshot of all shards, but that later pages are newer.
+	// SnapshotLost says that the listing began on a snapshot, but that later pages are newer.
 	SnapshotLost bool `json:"snapshotLost,omitempty"`
 	// Error is why the listing stopped early; missing: it did not, or the limit was reached.
 	Error *Problem `json:"error,omitempty"`

@@ -2,15 +2,16 @@ package httpapi
 
 import (
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/pinning"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// A strong listing of all shards reads a snapshot, unless its limit ends it early. Its first page joins the pages of
-// several shards. Nothing is sent before that page is complete, so a short listing can begin anew if it loses its
-// snapshot. A longer one continues without it, and reports that in its last line.
+// A strong listing reads a snapshot, unless one request to a shard covers it, or its limit ends it early. Its first
+// page joins the answers to several requests. Nothing is sent before that page is complete, so a short listing can
+// begin anew if it loses its snapshot. A longer one continues without it, and reports that in its last line.
 
 const (
 	// A first page has at least firstPageRecords or firstPageBytes, as much as a full page of one shard.
@@ -25,19 +26,23 @@ func (s *scan) fetchFirst() *command.Reply {
 		return s.fetchNext()
 	}
 	s.releaseSnapshot() // of a page that was dropped for lack of memory
-	if s.listing.limit != 0 {
-		page, err := s.gather()
-		if err != nil || s.stopsAtLimit(&page) {
+	slots := slot.Range{First: katakv.Slot(s.page.Next), Last: s.last}
+	topology := s.exchange.api.config.Backend.Topology()
+	spansShards := slots.Len() > 1 && topology.Map != nil && topology.Sharded()
+	if s.listing.limit != 0 || !spansShards {
+		page, requests, err := s.gather()
+		isOneAnswer := requests == 1 && page.Next > int(s.last)
+		if err != nil || isOneAnswer || s.stopsAtLimit(&page) {
 			return pageReply(&page, err)
 		}
 	}
 	for attempt := 1; ; attempt++ {
-		snapshot, err := s.exchange.api.config.Pins.Take(s.exchange.r.Context(), pinning.Scope{})
+		snapshot, err := s.exchange.api.config.Pins.Take(s.exchange.r.Context(), pinning.Scope{Paged: &slots})
 		if err != nil {
 			return pageReply(nil, err)
 		}
 		s.snapshot = snapshot
-		page, err := s.gather()
+		page, _, err := s.gather()
 		if !internode.IsPinLost(err) || attempt == maxFirstPages {
 			return pageReply(&page, err)
 		}
@@ -47,21 +52,18 @@ func (s *scan) fetchFirst() *command.Reply {
 
 func (s *scan) mayNeedSnapshot() bool {
 	x := s.exchange
-	coversAllSlots := s.page.Next == 0 && s.last == katakv.SlotCount-1 && !s.listing.started
-	if !coversAllSlots || x.consistency.Level != katakv.LevelStrong || x.api.config.Pins == nil {
-		return false
-	}
-	topology := x.api.config.Backend.Topology()
-	return topology.Map != nil && topology.Sharded()
+	return !s.listing.started && x.consistency.Level == katakv.LevelStrong && x.api.config.Pins != nil
 }
 
 // gather joins pages from the first slot on, until they fill a first page or reach the listing's limit or end.
-func (s *scan) gather() (joined internode.Page, _ *katakv.Error) {
+func (s *scan) gather() (joined internode.Page, requests int, _ *katakv.Error) {
+	joined.Next = s.page.Next
 	bytes := 0
 	for {
+		requests++
 		page, err := s.decode(s.fetchAfter(&joined), &joined)
 		if err != nil {
-			return joined, err
+			return joined, requests, err
 		}
 		for i := range page.Records {
 			bytes += len(page.Records[i].Key) + len(page.Records[i].Value)
@@ -70,7 +72,7 @@ func (s *scan) gather() (joined internode.Page, _ *katakv.Error) {
 		joined.Next, joined.Start = page.Next, page.Start
 		isFull := len(joined.Records) > firstPageRecords || bytes > firstPageBytes
 		if isFull || joined.Next > int(s.last) || s.stopsAtLimit(&joined) {
-			return joined, nil
+			return joined, requests, nil
 		}
 	}
 }

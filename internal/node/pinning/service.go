@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
@@ -51,15 +52,26 @@ type Config struct {
 type Scope struct {
 	// LedOnly restricts it to the shards that this node leads.
 	LedOnly bool
+	// Paged, unless nil, restricts it to the shards of some slots, which a listing reads in several requests. That needs
+	// a snapshot even of one shard.
+	Paged *slot.Range
 	// Counted has a bit for each database whose keys will be counted.
 	Counted uint32
 	// searchHold, unless zero, asks for a hold of participants with this time limit, instead of pins.
 	searchHold time.Duration
 }
 
+func (s Scope) slots() slot.Range {
+	if s.Paged == nil {
+		return slot.All
+	}
+	return *s.Paged
+}
+
 // sharesWith reports whether one snapshot can serve both scopes.
 func (s Scope) sharesWith(other Scope) bool {
-	return s.LedOnly == other.LedOnly && (s.searchHold == 0) == (other.searchHold == 0)
+	sameShards := s.LedOnly == other.LedOnly && s.slots() == other.slots()
+	return sameShards && (s.searchHold == 0) == (other.searchHold == 0)
 }
 
 // Service takes the snapshots of one node. A nil Service takes none.
@@ -105,7 +117,7 @@ func (s *Service) Read(ctx context.Context, scope Scope, read func(*Snapshot) *k
 }
 
 // Take returns a snapshot of a moment during the call. The caller must release it. The snapshot is nil if reads need
-// none, or cannot have one: the scope has one shard, or the cluster is not upgraded yet.
+// none, or cannot have one: one request covers the scope, or the cluster is not upgraded yet.
 func (s *Service) Take(ctx context.Context, scope Scope) (*Snapshot, *katakv.Error) {
 	if !s.isNeeded(scope) {
 		return nil, nil
@@ -136,7 +148,11 @@ func (s *Service) isNeeded(scope Scope) bool {
 	}
 	t := s.cfg.Topology()
 	canPin := t.Map != nil && t.Map.FeatureLevel >= feature.SnapshotReads
-	return canPin && len(shardsOf(t, scope)) > 1
+	if !canPin {
+		return false
+	}
+	shards := len(shardsOf(t, scope))
+	return shards > 1 || shards == 1 && scope.Paged != nil
 }
 
 // join adds a user to the next snapshot of a scope.

@@ -90,7 +90,8 @@ type attempt struct {
 
 // shardsOf returns the first slot of each shard in a scope.
 func shardsOf(t *router.Topology, scope Scope) (firsts []katakv.Slot) {
-	for next := 0; next < katakv.SlotCount; {
+	slots := scope.slots()
+	for next := int(slots.First); next <= int(slots.Last); {
 		shard, leader := t.ShardAt(katakv.Slot(next))
 		if !scope.LedOnly || leader == t.Self {
 			firsts = append(firsts, shard.Slots.First)
@@ -113,6 +114,9 @@ func (a *attempt) run(scope Scope) (internode.PinVerdict, *katakv.Error) {
 		return internode.PinOutdated, err
 	}
 	verdict := internode.PinCurrent
+	if len(a.pins) == 1 && a.hold == 0 { // it was current when it was taken
+		return verdict, nil
+	}
 	for _, call := range a.ask(internode.ConfirmPin) {
 		own := internode.PinVerdict(call.Reply.Int)
 		if call.Reply.Err != nil || own == internode.PinOutdated {

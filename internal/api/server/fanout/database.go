@@ -142,27 +142,34 @@ func (d Database) atOneMoment(slots slot.Range, counts bool, read func(Database)
 	if slots.Len() == 1 {
 		return read(d)
 	}
-	scope := pinning.Scope{LedOnly: d.LocalOnly && len(d.former) == 0}
+	var scope pinning.Scope
 	if counts {
 		scope.Counted = 1 << d.Number
 	}
-	readPinned := func(s *pinning.Snapshot) *katakv.Error {
+	return d.readPinned(slots, scope, read)
+}
+
+// scanAtOneMoment is [Database.atOneMoment] for a read that may ask a shard several times.
+func (d Database) scanAtOneMoment(slots slot.Range, read func(Database) *katakv.Error) *katakv.Error {
+	return d.readPinned(slots, pinning.Scope{Paged: &slots}, read)
+}
+
+func (d Database) readPinned(slots slot.Range, scope pinning.Scope, read func(Database) *katakv.Error) *katakv.Error {
+	scope.LedOnly = d.LocalOnly && len(d.former) == 0
+	readIfCovered := func(s *pinning.Snapshot) *katakv.Error {
 		if !s.Covers(d.shardRanges(slots, true)) {
 			return errNotPinned
 		}
 		d.snapshot = s
 		return read(d)
 	}
-	err := d.Port.Pins.Read(d.Port.Context, scope, readPinned)
+	err := d.Port.Pins.Read(d.Port.Context, scope, readIfCovered)
 	if err == errNotPinned { // a leader has left this node since the command began
 		scope.LedOnly = false
-		err = d.Port.Pins.Read(d.Port.Context, scope, readPinned)
+		err = d.Port.Pins.Read(d.Port.Context, scope, readIfCovered)
 	}
 	return err
 }
-
-// spansShards reports whether a read of the slots may need several shards.
-func (d Database) spansShards(slots slot.Range) bool { return slots.Len() > 1 && d.Topology.Sharded() }
 
 var errNotPinned = katakv.Errorf(katakv.CodeTryAgain, "the snapshot lacks a shard: retry")
 

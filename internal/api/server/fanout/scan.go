@@ -56,6 +56,7 @@ func (d Database) scan(r *control.Request) {
 	if r.Failed(err) {
 		return
 	}
+	isFirstCall := o.Cursor == 0 && o.NameCursor == 0
 	// A database other than 0 has a single slot, and its clients get cursors without the slot number. That number is
 	// put back here. A cursor that already has one was not issued for this database, and ends the scan.
 	if home := d.slotsOf(nil).First; home != 0 {
@@ -65,13 +66,12 @@ func (d Database) scan(r *control.Request) {
 			o.Cursor |= keyspace.ScanCursor(int(home), 0)
 		}
 	}
-	page, err := d.scanPage(o)
+	page, requests, err := d.scanPage(o)
 	// A scan that ends in its first call shows one moment in Redis. Longer scans do not, and so need no snapshot.
-	isWhole := err == nil && o.Cursor == 0 && o.NameCursor == 0 && page.Next == keyspace.ScanEnd
-	slots := d.slotsOf(o.Pattern)
-	if isWhole && d.spansShards(slots) {
-		err = d.atOneMoment(slots, false, func(d Database) (err *katakv.Error) {
-			page, err = d.scanPage(o)
+	isWhole := err == nil && isFirstCall && page.Next == keyspace.ScanEnd
+	if isWhole && requests > 1 {
+		err = d.scanAtOneMoment(d.slotsOf(o.Pattern), func(d Database) (err *katakv.Error) {
+			page, _, err = d.scanPage(o)
 			return err
 		})
 	}
@@ -85,12 +85,11 @@ func (d Database) scan(r *control.Request) {
 // scanPage collects one page of keys for SCAN or RANDOMKEY, from the cursor on, querying the shards in slot order. It
 // stops once it has o.Count keys or a full output buffer, or has sent requests to maxScanShards shards. So a page may
 // be empty although the scan has not ended. page.Next is the next cursor, or keyspace.ScanEnd.
-func (d Database) scanPage(o keyspace.ScanOptions) (page keyspace.KeyPage, err *katakv.Error) {
+func (d Database) scanPage(o keyspace.ScanOptions) (page keyspace.KeyPage, requests int, err *katakv.Error) {
 	slots, wanted := d.slotsOf(o.Pattern), o.Count
 	o.SkipTo(slots.First)
 	end := keyspace.ScanCursor(int(slots.Last)+1, 0)
-	for asked := 0; o.Cursor < end && asked < maxScanShards &&
-		int(page.Count) < wanted && len(page.Keys) < control.FlushBytes; asked++ {
+	for o.Cursor < end && requests < maxScanShards && int(page.Count) < wanted && len(page.Keys) < control.FlushBytes {
 		ranges := d.shardRanges(slot.Range{First: keyspace.ScanSlot(o.Cursor), Last: slots.Last}, true)
 		if len(ranges) == 0 {
 			o.Cursor = end
@@ -98,22 +97,23 @@ func (d Database) scanPage(o keyspace.ScanOptions) (page keyspace.KeyPage, err *
 		}
 		o.SkipTo(ranges[0].First)
 		o.Count = wanted - int(page.Count)
+		requests++
 		found, err := d.scanShard(&o, ranges[0].Last)
 		if err != nil {
-			return page, err
+			return page, requests, err
 		}
 		page.Keys, page.Count = append(page.Keys, found.Keys...), page.Count+found.Count
 		o.SetCursor(found.Next)
 		if o.NameCursor != 0 {
 			page.Next = o.NameCursor
-			return page, nil
+			return page, requests, nil
 		}
 	}
 	page.Next = o.Cursor
 	if page.Next >= end {
 		page.Next = keyspace.ScanEnd
 	}
-	return page, nil
+	return page, requests, nil
 }
 
 // scanShard reads the next keys of a scan from one shard, up to the slot last.
@@ -156,9 +156,9 @@ func (d Database) randomKey(r *control.Request) {
 	if !found {
 		key, found, err = d.scanRandomKey(random)
 	}
-	// Any key that was found is a valid reply. But a key that moves between shards may have evaded the scan.
-	if !found && err == nil && d.spansShards(d.slotsOf(nil)) {
-		err = d.atOneMoment(slot.All, false, func(d Database) (err *katakv.Error) {
+	// Any key that was found is a valid reply. But a key that moves between slots may have evaded the scan.
+	if !found && err == nil && d.Number == 0 {
+		err = d.scanAtOneMoment(slot.All, func(d Database) (err *katakv.Error) {
 			key, found, err = d.scanRandomKey(random)
 			return err
 		})
@@ -210,10 +210,10 @@ func (d Database) scanRandomKey(random *rand.Rand) (key []byte, found bool, err 
 		for cursor != keyspace.ScanEnd {
 			o := keyspace.ScanOptions{Count: 1}
 			o.SetCursor(cursor)
-			page, err := d.scanPage(o)
+			page, _, err := d.scanPage(o)
 			if err == nil && keyspace.IsNameCursor(page.Next) {
 				o.Count = randomNames
-				page, err = d.scanPage(o)
+				page, _, err = d.scanPage(o)
 			}
 			if err != nil {
 				return nil, false, err
