@@ -364,12 +364,15 @@ func (p *planner) push() command        { return command{"RPUSH", p.pick(p.listK
 func (p *planner) addEntry() command {
 	return command{"XADD", p.pick(p.streamKeys), "*", "f", p.value()}
 }
+
 func (p *planner) rename() command {
 	return command{"RENAME", p.pick(p.stringKeys), p.pick(p.stringKeys)}
 }
+
 func (p *planner) deleteTwo() command {
 	return command{"DEL", p.pick(p.stringKeys), p.pick(p.listKeys)}
 }
+
 func (p *planner) setTwo() command { return slices.Concat(command{"MSET"}, p.set()[1:], p.set()[1:]) }
 
 func (p *planner) move() command {

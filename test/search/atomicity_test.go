@@ -68,18 +68,18 @@ func TestSearchesSeeWholeTransactions(t *testing.T) {
 		repeat(func(r *rotation, _ int) error {
 			reply, err := r.conns[0].Do(t.Context(), dialogArgs(command)...)
 			got := replyLine(reply)
-			if err != nil || !strings.Contains(got, want) {
-				return fmt.Errorf("%s: got %s and %v, want %s", command, got, err, want)
+			if err == nil && !strings.Contains(got, want) {
+				return fmt.Errorf("%s: got %s, want %s", command, got, want)
 			}
-			return nil
+			return err
 		})
 	}
 	repeat(func(*rotation, int) error {
 		a, err := harness.HTTPDo("POST", c.Nodes[0].HTTP, "/v1/search", []byte(`{"index":"idx","return":["n"]}`))
-		if err != nil || strings.Count(string(a.Body), `"key"`) != movers+accounts {
-			return fmt.Errorf("HTTP: got %s and %v", a.Body, err)
+		if err == nil && strings.Count(string(a.Body), `"key"`) != movers+accounts {
+			return fmt.Errorf("HTTP: got %s", a.Body)
 		}
-		return nil
+		return err
 	})
 
 	for _, change := range [][]string{nil, {"split", "s1"}, {"lead", "s2", "n1"}, {"lead", "s2", "n2"}} {

@@ -110,8 +110,10 @@ func TestPauseAwaitsTheWritesOfOtherNodes(t *testing.T) {
 		l.nodes[1].backend.before = func(context.Context, int) { <-disk }
 		writer.send(encodePipeline("INCR n"))
 		synctest.Wait()
-		runSteps(t, operator, []step{{"CLIENT PAUSE 60000 WRITE",
-			"-UNKNOWN the pause has begun, but nodes [n2] may still execute writes: retry, or send CLIENT UNPAUSE"}})
+		runSteps(t, operator, []step{{
+			"CLIENT PAUSE 60000 WRITE",
+			"-UNKNOWN the pause has begun, but nodes [n2] may still execute writes: retry, or send CLIENT UNPAUSE",
+		}})
 		close(disk)
 		runSteps(t, operator, []step{{"CLIENT PAUSE 60000 WRITE", "+OK"}, {"CLIENT UNPAUSE", "+OK"}})
 	})
