@@ -52,8 +52,8 @@ type Config struct {
 type Scope struct {
 	// LedOnly restricts it to the shards that this node leads.
 	LedOnly bool
-	// Paged, unless nil, restricts it to the shards of some slots, which a listing reads in several requests. That needs
-	// a snapshot even of one shard.
+	// Paged, unless nil, restricts it to the shards of some slots, which a listing reads in several requests. That
+	// needs a snapshot even of one shard.
 	Paged *slot.Range
 	// Counted has a bit for each database whose keys will be counted.
 	Counted uint32
