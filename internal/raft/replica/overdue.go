@@ -106,10 +106,17 @@ func (c *Config) silent(member katakv.ReplicaID) bool {
 // refuseMisplaced rejects the queued writes that need slots which this shard does not own, as after a split. They have
 // had no effect, so the router retries them with a newer cluster map.
 func (w *writePath) refuseMisplaced() {
+	slots := w.raft.slots()
 	w.proposals.queue = slices.DeleteFunc(w.proposals.queue, func(req *Request) bool {
+		isChecked := slots != nil && req.fitsInto == slots // otherwise each pass would hash all keys of a long queue
+		if isChecked {
+			return false
+		}
 		err := w.raft.state.CheckSlots(req.Operations)
 		if err != nil {
 			w.refuse(req, err)
+		} else {
+			req.fitsInto = slots
 		}
 		return err != nil
 	})

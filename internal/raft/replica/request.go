@@ -54,6 +54,8 @@ type Request struct {
 	warming bool
 	warmth  kv.Warmth
 	seed    kv.Seed
+	// fitsInto is the shard's range of slots, once the request is known to need no others. A split replaces that range.
+	fitsInto *slot.Range
 	// reserved is set once a write has waited for a reserved key.
 	reserved bool
 	// indexed is set once a write has had to wait for search indexes.
