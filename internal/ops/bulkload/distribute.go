@@ -114,7 +114,7 @@ func (f *distributor) read(ctx context.Context, in io.Reader) error {
 	for ctx.Err() == nil {
 		before := records.at()
 		record, found, err := records.next()
-		if found && f.config.Document {
+		if found && (f.config.Document || record.document) {
 			record, found, err = record.asDocument()
 		}
 		switch {

@@ -98,19 +98,22 @@ func (l *link) exchange(
 			}
 		}
 	}
-	for _, r := range records {
+	commands := make([]int, len(records)) // a listing mixes strings and documents, which take more
+	for i, r := range records {
+		before := l.conn.Pending()
 		if err := send(l.conn, r); err != nil {
 			l.close()
 			return 0, err
 		}
+		commands[i] = l.conn.Pending() - before
 	}
 	if err := l.conn.Flush(ctx); err != nil {
 		l.close()
 		return 0, err
 	}
-	handling, replies := true, l.conn.Pending()/len(records) // every record has the same number of commands
-	for _, r := range records {
-		value, err := l.receive(ctx, replies)
+	handling := true
+	for i, r := range records {
+		value, err := l.receive(ctx, commands[i])
 		var reply *client.ReplyError
 		if err != nil && !errors.As(err, &reply) {
 			l.close()

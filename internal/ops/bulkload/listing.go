@@ -21,9 +21,10 @@ type listingLine struct {
 	Expires     *time.Time `json:"expires"`
 	Value       *string    `json:"value"`
 	ValueBase64 *[]byte    `json:"valueBase64"`
-	// Type is set for a collection. Elements is its size; the listing has no value for it.
-	Type     *string `json:"type"`
-	Elements *int    `json:"elements"`
+	// Type is set for a collection. Elements is its size; the listing has no value for it, except for a JSON document.
+	Type     *string         `json:"type"`
+	Elements *int            `json:"elements"`
+	Document json.RawMessage `json:"document"`
 
 	End     *bool           `json:"end"`
 	Next    string          `json:"next"`

@@ -76,12 +76,14 @@ func (p *parser) parseText(text []byte) (record, bool, error) {
 		return record{}, false, nil
 	}
 	p.lastLine = nil
-	if l.Type != nil {
+	r := record{key: append([]byte(p.config.Prefix), textOrBytes(l.Key, l.KeyBase64)...), expires: l.Expires}
+	switch {
+	case l.Type == nil:
+		r.value = textOrBytes(l.Value, l.ValueBase64)
+	case l.Document == nil:
 		return record{}, false, errCollection(l)
-	}
-	r := record{
-		key:   append([]byte(p.config.Prefix), textOrBytes(l.Key, l.KeyBase64)...),
-		value: textOrBytes(l.Value, l.ValueBase64), expires: l.Expires,
+	default:
+		r.value, r.document = l.Document, true
 	}
 	return r, true, checkKey(r.key)
 }
