@@ -418,7 +418,7 @@ func TestHTTPGarbage(t *testing.T) {
 		"a key too long":        {413, "GET", "/v1/kv/" + strings.Repeat("%61", katakv.MaxKeyBytes+1), "too-large", nil, nil},
 		"parameters of a key":   {400, "PUT", "/v1/kv/k?ttl=5", "invalid", nil, nil},
 		"a method":              {405, "POST", "/v1/kv/k", "method", nil, nil},
-		"a method of a listing": {405, "DELETE", "/v1/kv", "method", nil, nil},
+		"a method of a listing": {405, "PUT", "/v1/kv", "method", nil, nil},
 		"no revision":           {400, "PUT", "/v1/kv/k", "invalid", nil, []string{"If-Match", `"x"`}},
 		"two conditions":        {400, "PUT", "/v1/kv/k", "invalid", nil, []string{"If-Match", "*", "If-None-Match", "*"}},
 		"a limit":               {400, "GET", "/v1/kv?limit=many", "invalid", nil, nil},

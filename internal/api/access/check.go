@@ -144,6 +144,9 @@ func (s *selector) check(spec *command.Spec, args [][]byte) Decision {
 			return Decision{Reason: DeniedChannel, Object: string(name), position: i}
 		}
 	}
+	if spec.DeletedRange != nil {
+		return s.checkRangeDeletion(spec.DeletedRange(args).CommonPrefix())
+	}
 	if s.allKeys || !spec.HasKeys() {
 		return Decision{}
 	}
@@ -195,8 +198,12 @@ func (u *User) MayReadAllWith(name string) bool {
 
 // MayRead reports whether the user may GET a key.
 func (u *User) MayRead(key []byte) bool {
-	v := u.check(get, [][]byte{nil, key})
-	return u.fullKeyAccess || v.Reason == Allowed
+	return u.fullKeyAccess || u.check(get, [][]byte{nil, key}).Reason == Allowed
 }
 
-var get = lookup("get")
+// MayReadDocument reports whether the user may JSON.GET a key.
+func (u *User) MayReadDocument(key []byte) bool {
+	return u.fullKeyAccess || u.check(jsonGet, [][]byte{nil, key}).Reason == Allowed
+}
+
+var get, jsonGet, scan = lookup("get"), lookup("json.get"), lookup("scan")

@@ -26,6 +26,21 @@ func (u *User) CheckPrefixes(spec *command.Spec, args [][]byte, prefixes []strin
 	return denial
 }
 
+// checkRangeDeletion decides whether a selector that allows DEL also allows it for a range of keys with a prefix. The
+// user must be able to list and delete every key that the range could have. So no deletion skips or stops at a key, and
+// its result reveals nothing new.
+func (s *selector) checkRangeDeletion(prefix []byte) Decision {
+	for _, spec := range []*command.Spec{scan, get} {
+		if !s.commands.allows(spec, nil) {
+			return Decision{Reason: DeniedCommand, Object: spec.FullName()}
+		}
+	}
+	if !s.allowsPrefix(prefix, command.NeedsRead|command.NeedsWrite) {
+		return Decision{Reason: DeniedKey, Object: string(prefix) + "*"}
+	}
+	return Decision{}
+}
+
 // allowsPrefix reports whether a pattern matches every key with the prefix.
 func (s *selector) allowsPrefix(prefix []byte, needs command.Needs) bool {
 	return s.allKeys || slices.ContainsFunc(s.keys, func(p pattern) bool {

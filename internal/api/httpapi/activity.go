@@ -48,19 +48,25 @@ func (x *exchange) serveActivity() *Problem {
 func (x *exchange) metered(op command.Operation, run func([]router.Call)) *router.Call {
 	op.DB = x.database
 	calls := []router.Call{{Operation: op}}
+	x.meter(calls, run)
+	return &calls[0]
+}
+
+// meter is metered for calls that all read or all write. It reports the first one.
+func (x *exchange) meter(calls []router.Call, run func([]router.Call)) {
+	op := calls[0].Operation
 	writes := op.Writes()
 	err := x.awaitUnpause(writes)
 	if err != nil {
-		calls[0].Reply = command.ErrorReply(err)
-		return &calls[0]
+		(&router.Batch{Calls: calls}).Refuse(err)
+		return
 	}
 	defer x.api.config.Pauses.Finish(writes)
 	meter := dispatch.NewMeter(x.api.config.Activity, meteredExchange{x}, clock.Wall)
 	var tally dispatch.Tally
 	meter.PickCall(&tally, &op, op.Args, 0)
 	run(calls)
-	meter.Finish(&tally, calls)
-	return &calls[0]
+	meter.Finish(&tally, calls[:1])
 }
 
 // meteredExchange is a request as a [dispatch.Port].

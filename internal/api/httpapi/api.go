@@ -52,6 +52,7 @@ type endpoint struct{ method, path string }
 var endpoints = map[endpoint]func(*exchange) *Problem{
 	{http.MethodGet, Path}:         (*exchange).list,
 	{http.MethodPost, Path}:        (*exchange).transact,
+	{http.MethodDelete, Path}:      (*exchange).deleteRange,
 	{http.MethodGet, ChangesPath}:  (*exchange).serveChanges,
 	{http.MethodGet, ActivityPath}: (*exchange).serveActivity,
 	{http.MethodGet, indexesPath}:  (*exchange).listIndexes,
@@ -183,7 +184,7 @@ func (a *API) route(w http.ResponseWriter, r *http.Request) *Problem {
 	case path == searchPath:
 		return wrongMethod(w, "POST")
 	case path == Path:
-		return wrongMethod(w, "GET, POST")
+		return wrongMethod(w, "GET, POST, DELETE")
 	}
 	base, methods, allowed := Path, keyMethods, "GET, HEAD, PUT, DELETE"
 	if strings.HasPrefix(path, DocumentsPath) {

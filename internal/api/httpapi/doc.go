@@ -4,7 +4,8 @@
 //	GET    /v1/kv/{key}   the value; also HEAD
 //	DELETE /v1/kv/{key}
 //	       /v1/json/{key}?path=           the same methods and PATCH, for a JSON document
-//	GET    /v1/kv?prefix=&start=&limit=   lists records as lines of JSON
+//	GET    /v1/kv?prefix=&from=&to=       lists a range of records, in key order
+//	DELETE /v1/kv?prefix=&from=&to=       deletes a range
 //	GET    /v1/changes?after=             streams the changes of keys (CDC)
 //	GET    /v1/indexes, /v1/index?name=   lists and describes search indexes
 //	POST   /v1/search                     searches an index
@@ -28,9 +29,8 @@
 //   - A failure is a [Problem]: it says whether a write was applied, was not, or may have been.
 //   - The values of all requests share a memory budget, and a request that does not fit is refused. A client that sends
 //     or reads too slowly loses its own connection.
-//   - A page of a listing is what one shard held at one moment between request and answer. Pages of one listing are
-//     of different moments, so it is no snapshot: a record that was there all the time is listed exactly once, one
-//     that came or went meanwhile may be listed or not.
+//   - One response of a strong listing in key order shows one snapshot, or says that it has lost that. Across
+//     responses, a record that was there all the time is listed exactly once.
 //
 // It leaves to others: listening, and limits on connections and headers (admin); executing operations (the
 // [Backend]: node, kv).

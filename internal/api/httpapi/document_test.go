@@ -77,7 +77,7 @@ func TestDocuments(t *testing.T) {
 		t.Errorf("the headers %q are not those that are described", got)
 	}
 	d.ask("GET", "/v1/kv/a//b", "").want(t, "as a string", 409, "/v1/json")
-	d.ask("GET", "/v1/kv", "").want(t, "listed", 200, `"type":"ReJSON-RL","elements":36}`)
+	d.ask("GET", "/v1/kv", "").want(t, "listed", 200, `"type":"ReJSON-RL","elements":36,"document":{`)
 	d.ask("PUT", "/v1/kv/string", "1")
 	for _, method := range []string{"GET", "PUT", "PATCH", "DELETE"} {
 		d.ask(method, "/v1/json/string", "1").want(t, method+" of a string", 409, "wrong-type")

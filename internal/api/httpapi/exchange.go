@@ -11,7 +11,6 @@ import (
 	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/base/session"
-	"github.com/katakv/katakv/internal/node/pinning"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -100,19 +99,21 @@ func (x *exchange) checkAccess(op command.Operation) *katakv.Error {
 
 // execute runs one operation in the request's database and session, and records it in the activity statistics. Errors
 // are replies too. The caller must have checked the user's permissions.
-func (x *exchange) execute(op command.Operation) *router.Call { return x.executeOn(nil, op) }
+func (x *exchange) execute(op command.Operation) *router.Call {
+	op.DB = x.database
+	calls := []router.Call{{Operation: op}}
+	x.executeAll(calls, dispatch.Options{Read: x.consistency, User: x.user, Journey: x.journey})
+	return &calls[0]
+}
 
-// executeOn is execute for a read of a snapshot, which may be nil.
-func (x *exchange) executeOn(snapshot *pinning.Snapshot, op command.Operation) *router.Call {
+// executeAll is execute for calls that have their database, and count as one in the statistics.
+func (x *exchange) executeAll(calls []router.Call, options dispatch.Options) {
 	select {
 	case <-x.api.stopped:
-		return &router.Call{Operation: op, Reply: command.ErrorReply(errStopping)}
+		(&router.Batch{Calls: calls}).Refuse(errStopping)
 	default:
+		x.meter(calls, func(calls []router.Call) { x.run(calls, options) })
 	}
-	return x.metered(op, func(calls []router.Call) {
-		calls[0].Operation = snapshot.Reading(calls[0].Operation)
-		x.run(calls, dispatch.Options{Read: x.consistency, User: x.user, Journey: x.journey})
-	})
 }
 
 func (x *exchange) run(calls []router.Call, options dispatch.Options) {

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,6 +17,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/httpapi"
 	"github.com/katakv/katakv/internal/base/journey"
+	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/router/routertest"
 	"github.com/katakv/katakv/internal/placement"
@@ -56,6 +58,18 @@ func newFakeNode(t *testing.T) *fakeNode {
 	n := &fakeNode{store: kvtest.New(t, m.Shards), steps: []journey.Step{{Kind: journey.Received, Node: 1}}}
 	n.topology = router.NewTopology(1, m, func(katakv.ShardID) katakv.NodeID { return 1 })
 	return n
+}
+
+// forgetSplits gives the node a map with one shard, and keeps the shards that answer.
+func (n *fakeNode) forgetSplits() {
+	m := *n.topology.Map
+	m.Shards = slices.DeleteFunc(slices.Clone(m.Shards), func(s placement.Shard) bool { return s.Slots != nil && s.Slots.First > 0 })
+	for i := range m.Shards {
+		if m.Shards[i].Slots != nil {
+			m.Shards[i].Slots = new(slot.All)
+		}
+	}
+	n.topology = router.NewTopology(1, &m, func(katakv.ShardID) katakv.NodeID { return 1 })
 }
 
 func (n *fakeNode) Topology() *router.Topology { return n.topology }

@@ -38,20 +38,20 @@ func FuzzTarget(f *testing.F) {
 				t.Fatalf("got %q, %v; want %q", got, refusal, key)
 			}
 		}
-		ask, refusal := listingOf(u.RawQuery)
+		ask, refusal := listingOf(u.RawQuery, katakv.MaxFeatureLevel)
 		if refusal != nil {
 			if refusal.Message == "" {
 				t.Fatal("refused without a word")
 			}
 			return
 		}
-		for _, key := range [][]byte{nil, {}, []byte("k"), {0xff, '&', '='}, ask.start} {
+		for _, key := range [][]byte{nil, {}, []byte("k"), {0xff, '&', '='}, ask.After} {
 			next, err := url.ParseRequestURI(ask.nextLink(key))
 			if err != nil {
 				t.Fatalf("next %q: %v", ask.nextLink(key), err)
 			}
-			got, refusal := listingOf(next.RawQuery)
-			if refusal != nil || !bytes.Equal(got.start, key) || got.started != (key != nil) || !bytes.Equal(got.prefix, ask.prefix) || got.limit != ask.limit {
+			got, refusal := listingOf(next.RawQuery, katakv.MaxFeatureLevel)
+			if refusal != nil || !bytes.Equal(got.After, key) || (got.After == nil) != (key == nil) || !bytes.Equal(got.Prefix, ask.Prefix) || got.Limit != ask.Limit {
 				t.Fatalf("next of %+v behind %q: got %+v, %v", ask, key, got, refusal)
 			}
 		}
@@ -141,7 +141,7 @@ func FuzzRecord(f *testing.F) {
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		var buffer bytes.Buffer
 		out := bufio.NewWriterSize(&buffer, 16)
-		writeRecord(out, &kata.Record{Key: key, Value: value, Revision: 7 << 20}, false)
+		writeRecord(out, &kata.Record{Key: key, Value: value, Revision: 7 << 20})
 		if err := out.Flush(); err != nil {
 			t.Fatal(err)
 		}

@@ -16,9 +16,9 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/httpapi"
+	"github.com/katakv/katakv/internal/base/keyrange"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
-	"github.com/katakv/katakv/internal/store/command/kata"
 )
 
 // line is any line of a listing.
@@ -28,6 +28,8 @@ type line struct {
 	ValueBase64 []byte
 	Type        string // of a collection, which has so many elements instead of a value
 	Elements    int
+	ValueBytes  *int
+	Document    json.RawMessage
 	Revision    string
 	Expires     string
 	End         *bool
@@ -218,6 +220,11 @@ func TestListingThatIsRefused(t *testing.T) {
 		"limit=":                                 {400, "not a positive number"},
 		"limit=ten":                              {400, "not a positive number"},
 		"values=no":                              {400, "must be true or false"},
+		"reverse=yes":                            {400, "must be true or false"},
+		"order=slot":                             {400, "must be key or stored"},
+		"format=xml":                             {400, "must be lines or json"},
+		"reverse=true&order=stored":              {400, "omit order=stored"},
+		"from=b&to=a&reverse=true":               {400, "lower bound"},
 		"prefiks=a":                              {400, "unknown parameter"},
 		"prefix=a&prefix=b":                      {400, "2 times"},
 		"prefix=%zz":                             {400, "percent-encoded"},
@@ -226,7 +233,7 @@ func TestListingThatIsRefused(t *testing.T) {
 	} {
 		d.ask("GET", "/v1/kv?"+query, "").want(t, clip(query), want.status, want.words)
 	}
-	for _, method := range []string{"PUT", "PATCH", "DELETE", "HEAD"} {
+	for _, method := range []string{"PUT", "PATCH", "HEAD"} {
 		d.ask(method, "/v1/kv", "").want(t, method, 405, "")
 	}
 }
@@ -244,7 +251,7 @@ func TestListingThatFails(t *testing.T) {
 		reply := command.ErrorReply(katakv.Errorf(katakv.CodeClusterDown, "no leader"))
 		return &reply
 	}
-	first := d.list("/v1/kv?limit=1000")
+	first := d.list("/v1/kv?limit=1000&order=stored")
 	if *first.last.End || first.last.Error == nil || first.last.Error.Code != "cluster-down" || len(first.order) == 0 {
 		t.Fatalf("got %d records and %+v", len(first.order), first.last)
 	}
@@ -260,8 +267,8 @@ func TestListingThatFails(t *testing.T) {
 	pages = 2
 	d.ask("GET", "/v1/kv", "").want(t, "the first page", 503, "cluster-down")
 	pages = 1
-	failed := d.list("/v1/kv?prefix=nobody")
-	if failed.last.Next != "/v1/kv?prefix=nobody" {
+	failed := d.list("/v1/kv?order=stored&prefix=nobody")
+	if failed.last.Next != "/v1/kv?order=stored&prefix=nobody" {
 		t.Errorf("got %+v", failed.last)
 	}
 }
@@ -274,14 +281,15 @@ func TestListingIsStreamed(t *testing.T) {
 	const pages = 150 // 135 MiB
 	d.node.before = func(op *command.Operation) *command.Reply {
 		n := int(served.Add(1))
-		page := internode.Page{Next: n, Records: []kata.Record{{Key: fmt.Appendf(nil, "key%d", n), Revision: 1 << 20, Value: value}}}
+		record := keyrange.Record{Key: fmt.Appendf(nil, "key%d", n), Revision: 1 << 20, Size: len(value)}
+		page := internode.Page{Next: n, Count: 1, Packed: record.Append(nil), Large: value}
 		if n == pages {
 			page.Next = katakv.SlotCount
 		}
 		reply := page.Reply()
 		return &reply
 	}
-	r, err := http.NewRequestWithContext(t.Context(), "GET", d.url+"/v1/kv", http.NoBody)
+	r, err := http.NewRequestWithContext(t.Context(), "GET", d.url+"/v1/kv?order=stored", http.NoBody)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -311,7 +319,6 @@ func TestListingIsStreamed(t *testing.T) {
 	}
 }
 
-// Keys of a database other than 0 come in another order, and go on in it.
 func TestListingOfADatabase(t *testing.T) {
 	d := open(t, httpapi.Config{})
 	d.ask("PUT", "/v1/kv/zero", "x").want(t, "PUT", 200, "")

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"unicode/utf8"
 
+	"github.com/katakv/katakv/internal/base/keyrange"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/kata"
 )
@@ -16,19 +17,32 @@ import (
 //	{"key":"user:1","revision":"4711-0","value":"Alice"}
 //	{"keyBase64":"/w==","revision":"4712-0","expires":"2030-01-31T12:00:00.000Z","valueBase64":"AP8="}
 //
-// With keysOnly it writes the length instead of the value, as in "valueBytes":5. Values may be large and are not
-// copied. Collections have a type and a number of elements instead, as in "type":"hash","elements":3. Errors stay in
-// out.
-func writeRecord(out *bufio.Writer, r *kata.Record, keysOnly bool) {
+// Values may be large and are not copied. Errors stay in out.
+func writeRecord(out *bufio.Writer, r *kata.Record) {
 	_ = out.WriteByte('{')
 	writeAttributes(out, r)
+	_ = out.WriteByte(',')
+	writeField(out, "value", r.Value)
+	_ = out.WriteByte('}')
+}
+
+// writeListed is writeRecord for a key of any type. A string without its value has its length, as in "valueBytes":5.
+// Other types have their name and size, as in "type":"hash","elements":3, and a JSON document is in "document".
+func writeListed(out *bufio.Writer, r *keyrange.Record) {
+	record := kata.Record{Key: r.Key, Revision: r.Revision, ExpireAt: r.ExpireAt, Value: r.Value, Elements: r.Size}
+	if r.Type == "" && r.Value != nil {
+		writeRecord(out, &record)
+		return
+	}
+	record.Type = command.TypeNamed(r.Type)
+	_ = out.WriteByte('{')
+	writeAttributes(out, &record)
 	switch {
-	case r.Type > command.TypeString:
-	case keysOnly:
-		_, _ = out.WriteString(`,"valueBytes":` + strconv.Itoa(len(r.Value)))
-	default:
-		_ = out.WriteByte(',')
-		writeField(out, "value", r.Value)
+	case r.Type == "":
+		_, _ = out.WriteString(`,"valueBytes":` + strconv.Itoa(r.Size))
+	case r.Value != nil:
+		_, _ = out.WriteString(`,"document":`)
+		_, _ = out.Write(r.Value)
 	}
 	_ = out.WriteByte('}')
 }

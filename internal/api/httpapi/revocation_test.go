@@ -93,7 +93,7 @@ func TestUserIsDeletedDuringStream(t *testing.T) {
 		m.Users = nil
 		return nil
 	}
-	for _, target := range []string{"/v1/kv", "/v1/changes?follow=false&after=" + f.position} {
+	for _, target := range []string{"/v1/kv?order=stored", "/v1/changes?follow=false&after=" + f.position} {
 		_, got := serveAsUser(t, d.api, m, "GET", target, http.NoBody)
 		if strings.Contains(got, "secret") || !strings.Contains(got, "the user was") {
 			t.Errorf("%s: got %s, want an error and no key", target, got)

@@ -200,7 +200,7 @@ func recordResult(out *bufio.Writer, op *command.Operation, reply *command.Reply
 		return nil
 	}
 	record.Key = op.Key(0)
-	writeRecord(out, &record, false)
+	writeRecord(out, &record)
 	return nil
 }
 

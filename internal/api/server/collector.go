@@ -185,6 +185,8 @@ func (c *collector) join(w *workspace, q queuedCommand) bool {
 		return c.addMulti(w)
 	case handlers[q.spec] != nil:
 		return c.deferControl(w, q)
+	case isRangeWith(q):
+		return false
 	}
 	return c.addCall(w, q)
 }

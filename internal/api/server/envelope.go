@@ -57,6 +57,10 @@ func (w *workspace) parseWith(args [][]byte, topology *router.Topology) (*withOp
 	if n := len(w.envelopes); n > 0 && w.envelopes[n-1].options.sameAs(&parsed) {
 		return w.envelopes[n-1].options, nil
 	}
+	return newWithOptions(parsed, topology)
+}
+
+func newWithOptions(parsed kata.With, topology *router.Topology) (*withOptions, *katakv.Error) {
 	options := &withOptions{With: parsed}
 	if len(parsed.Token) > 0 {
 		seen, err := session.Parse(parsed.Token, topology.Map.Cluster)

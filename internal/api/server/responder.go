@@ -93,6 +93,8 @@ func (r *responder) answerControl(w *workspace) {
 	switch {
 	case r.transaction.open:
 		handler = (*request).inTransaction
+	case isRangeWith(queuedCommand{w.control, w.controlArgs}):
+		handler = (*request).kataRange
 	case r.sequencer.RefusesWrites() && r.transaction.hasEffectNow(w.control):
 		handler = (*request).skip
 	case handler == nil:

@@ -35,6 +35,8 @@ const (
 	// SnapshotReads lets a listing pin the states of several shards, and read them as one snapshot. It also lets a
 	// search check that it sees no part of a transaction.
 	SnapshotReads katakv.FeatureLevel = 17
+	// KeyRanges lets a listing have bounds, key order and JSON documents, and adds the deletion of a range.
+	KeyRanges katakv.FeatureLevel = 17
 	// WaitTickets lets a node hold the places of its blocked clients at the leaders of their keys.
 	WaitTickets katakv.FeatureLevel = 17
 )

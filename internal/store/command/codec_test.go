@@ -35,7 +35,8 @@ func operations() []command.Operation {
 }
 
 func withoutPrepares() []command.Operation {
-	scan := internode.Scan{Slot: katakv.SlotCount - 1, Prefix: []byte("prefix"), Start: []byte{}}
+	scan := internode.Scan{Slots: slot.All, Start: []byte{}, Count: 1}
+	scan.From, scan.To = []byte("from"), []byte("to")
 	inDatabase := command.New("get", []byte("k"))
 	inDatabase.DB, inDatabase.NoTouch = 15, true
 	return []command.Operation{
@@ -50,7 +51,7 @@ func withoutPrepares() []command.Operation {
 		kata.GetRecord([]byte("k")),
 		kata.SetRecord([]byte("k"), []byte("v"), kata.Condition{Revision: katakv.MaxRevision}, kata.Expiry{}),
 		kata.DeleteRecord([]byte("k"), kata.Condition{Present: true}),
-		scan.Operation(),
+		scan.Operation(0),
 		internode.ChangeMap([]byte("{}")),
 		internode.AskShardStatus(1 << 60),
 		internode.AwaitShardStatus(7, 8),

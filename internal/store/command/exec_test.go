@@ -92,6 +92,7 @@ var examples = map[string][]string{
 	"bf.reserve": {"0.1 2", "0.1 1 NONSCALING", "0.1 1 EXPANSION 1"}, "bf.insert": {"ITEMS a 1", "CAPACITY 1 NONSCALING ITEMS a or", "NOCREATE ITEMS a"},
 	"json.set":      {`$ {"a":[1,true,"s"],"b":{"a":2}}`, `. {"a":[[],"s",false,1.5]}`, "$.c 1 NX", "$..a [1,2] XX FPHA FP16", "$ {"},
 	"kata|json.set": {"$ [1] EX 100", `$ {"a":1} IF ABSENT`, "$ 1 IF PRESENT PERSIST", "$ 1 PXAT 1"}, "kata|json.get": {"$", "."},
+	"kata|delrange":   {"", "FROM a TO z", "CHECK"},
 	"kata|json.merge": {`$ {"b":1} PX 5000`, "$ {} KEEPTTL"}, "kata|json.del": {"$.b IF PRESENT", "$"},
 	"json.mset":  {`$ {"a":[1,true,"s"]}`, "$.c 1 l $ [1]", "$ 1 l $[9] 2"},
 	"json.merge": {`$ {"b":null,"c":{"d":1}}`, "$.* true"}, "json.mget": {"$..a", "l .a"}, "json.get": {"", "INDENT x $..* .a", "FORMAT EXPAND $"},

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/keyrange"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -97,6 +98,9 @@ type Spec struct {
 	VariableAccess func(args [][]byte) string
 	// Overwrites computes [Operation.OnlyOverwrites], and DerivesKeys [Spec.ReadsByPattern]; nil means false.
 	Overwrites, DerivesKeys func(args [][]byte) bool
+	// DeletedRange is set if the command's key is only a prefix, and returns the keys that it deletes. Transactions and
+	// scripts cannot use such a command, because their conflicts are found by the keys that they name.
+	DeletedRange func(args [][]byte) keyrange.Range
 	// Declares returns the flags of the script whose source is among the arguments.
 	Declares func(args [][]byte) ScriptFlags
 	// Bookkeeping marks a write that changes no key, only what a shard keeps for cross-shard transactions.
@@ -200,7 +204,7 @@ func (s *Spec) HoldsCommands() bool { return s.ParseInner != nil && s.CommandAt 
 
 // AllowedInTransaction reports whether a shard can execute the command as part of a transaction.
 func (s *Spec) AllowedInTransaction() bool {
-	return s.Exec != nil && s.Target != TargetSlot && s.Target != TargetFunctions
+	return s.Exec != nil && s.Target != TargetSlot && s.Target != TargetFunctions && s.DeletedRange == nil
 }
 
 // CountsAsAccess reports whether the command updates the access statistics of its keys.

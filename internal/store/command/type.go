@@ -66,6 +66,8 @@ type DataType struct {
 	Journaled bool
 	// Text lets CDC report a value that its head holds completely. It returns false for any other.
 	Text func(head []byte) ([]byte, bool)
+	// WholeText lets listings show a value as a text, whose length is its size. It needs Text.
+	WholeText func(s collection.Store) []byte
 	// MayBeEmpty is set if a key can exist without elements.
 	MayBeEmpty bool
 	// PacksElements is set if a subkey holds many elements. CDC includes the dump of such a value only if it has a

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/keyrange"
+	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/command/kata"
@@ -29,11 +31,7 @@ func TestTypedReplies(t *testing.T) {
 			t.Errorf("change: got %+v, %v; want %+v", got, err, want)
 		}
 	}
-	want := internode.Page{Next: 99, Start: []byte("s"), Records: []kata.Record{
-		{Key: []byte("a"), Revision: 1, Value: []byte("x")},
-		{Key: []byte{}, Revision: 2, Value: []byte{}},
-		{Key: []byte("empty stream"), Revision: 3, Type: command.TypeStream},
-	}}
+	want := internode.Page{Next: 99, Start: []byte("s"), More: true, Count: 1, Packed: []byte("p"), Large: []byte("l")}
 	page := want.Reply()
 	if got, err := internode.DecodePage(&page); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("page: got %+v, %v; want %+v", got, err, want)
@@ -51,17 +49,20 @@ func (a *asked) Internode() any { return a }
 
 func (a *asked) Database() uint8 { return 0 }
 
-func (a *asked) Page(s internode.Scan) command.Reply {
+func (a *asked) Page(s internode.Scan) internode.Page {
 	a.scan = s
-	return command.Reply{}
+	return internode.Page{}
 }
 
 func TestScanOperation(t *testing.T) {
-	want := internode.Scan{Slot: 16383, Start: []byte("s"), Prefix: []byte("p")}
-	op := want.Operation()
+	want := internode.Scan{
+		Slots: slot.Range{First: 7, Last: 16383}, Bounds: keyrange.Bounds{From: []byte("f"), To: []byte("t")},
+		Order: keyrange.Descending, Start: []byte("s"), Count: 1, Bytes: 2, ValuesBelow: 3,
+	}
+	op := want.Operation(0)
 	var tx asked
 	op.Spec.Exec(&tx, op.Args)
-	if op.Slot() != want.Slot || !reflect.DeepEqual(tx.scan, want) {
+	if op.Slot() != want.Slots.First || !reflect.DeepEqual(tx.scan, want) {
 		t.Errorf("got %+v for slot %d, want %+v", tx.scan, op.Slot(), want)
 	}
 }
@@ -99,8 +100,10 @@ func FuzzTypedReply(f *testing.F) {
 		}
 		_, _, recordErr := kata.DecodeRecord(&r)
 		_, changeErr := kata.DecodeChange(&r)
-		_, pageErr := internode.DecodePage(&r)
-		for _, err := range []error{recordErr, changeErr, pageErr} {
+		page, pageErr := internode.DecodePage(&r)
+		_, recordsErr := page.Records()
+		_, previousErr := internode.DecodePreviousPage(&r)
+		for _, err := range []error{recordErr, changeErr, pageErr, recordsErr, previousErr} {
 			if err != nil && !errors.Is(err, command.ErrMalformed) {
 				t.Fatalf("got %v, want ErrMalformed", err)
 			}

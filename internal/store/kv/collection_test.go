@@ -11,11 +11,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/base/keyrange"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/collection/collectiontest"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
@@ -496,15 +495,14 @@ func TestPagesTellOfCollections(t *testing.T) {
 	for _, database := range []uint8{0, 3} {
 		data, _ := l.propose(t, noon, in(database, fill(7)), in(database, set("{t}text", "v")))
 		l.apply(t, data)
-		scan := internode.Scan{Slot: slot.In(database, []byte("{t}"))}
-		reply := read(l.machine, l.engine, in(database, scan.Operation()))
-		page, err := internode.DecodePage(&reply)
+		scan := scanOf(database, keyrange.Range{Prefix: []byte("{t}")}, keyrange.Stored)
+		_, records := readPage(t, l.machine, l.engine, database, scan)
 		told := map[string]string{}
-		for _, r := range page.Records {
-			told[string(r.Key)] = fmt.Sprint(r.Type, r.Elements, string(r.Value))
+		for _, r := range records {
+			told[string(r.Key)] = fmt.Sprintf("%s %d %s", r.Type, r.Size, r.Value)
 		}
-		if err != nil || len(told) != 2 || told["{t}set"] != "set 7" || told["{t}text"] != "none 0v" {
-			t.Errorf("database %d: got %v, %v", database, told, err)
+		if len(told) != 2 || told["{t}set"] != "set 7 " || told["{t}text"] != " 1 v" {
+			t.Errorf("database %d: got %v", database, told)
 		}
 	}
 }

@@ -32,7 +32,7 @@ func elementsOf(format string) string {
 func lua(script string) string { return "eval " + strings.Join(strings.Fields(script), "~") + " 0\n" }
 
 const linesForAllTypes = `
-	copy k# out#; copy k# out replace; rename k# out#; renamenx k# out#; del k#; unlink k#; kata del k#
+	copy k# out#; copy k# out replace; rename k# out#; renamenx k# out#; del k#; unlink k#; kata del k#; kata delrange k#
 	dump k#; restore out# 0 DUMP; restore out 0 DUMP replace; restore-asking out# 0 DUMP; memory usage k# samples 0
 	exists k#; touch k#; type k#; kata type k#; object encoding k#; object idletime k#; object refcount k#
 	expire k# 9; pexpire k# 9; expireat k# 9999999999; pexpireat k# 9999999999999; persist k#

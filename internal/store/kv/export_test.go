@@ -28,3 +28,10 @@ func SetRemovalBudget(t *testing.T, budget int) {
 func (e *Evaluator) RememberOrdinary(op *command.Operation, id *command.Idempotent, reply command.Reply) {
 	e.requests.rememberReply(layout.RequestID{Slot: op.Slot(), ID: id.ID}, id, layout.Fingerprint(op), &reply)
 }
+
+// SetMaxSortedKeys changes that limit until the end of a test, which must not be parallel.
+func SetMaxSortedKeys(t *testing.T, keys int) {
+	before := maxSortedKeys
+	maxSortedKeys = keys
+	t.Cleanup(func() { maxSortedKeys = before })
+}

@@ -3,27 +3,25 @@ package kv
 import (
 	"bytes"
 	"errors"
-	"fmt"
+	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/keyrange"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/command/internode"
-	"github.com/katakv/katakv/internal/store/command/kata"
+	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// A page is read by the core's goroutine, while other shards wait. It ends at whichever limit is reached first.
 const (
-	// maxPageBytes limits the keys and values of a page, except for a single record that is larger.
-	maxPageBytes = 256 << 10
-	// maxPageRecords limits the allocations for a page of tiny records.
-	maxPageRecords = 1024
-	// maxPageSeeks limits the slots in which a page looks for a prefix. A seek costs some 40 microseconds on Pebble, so
-	// a page without a match delays others by little more than a millisecond.
-	maxPageSeeks = 32
+	// maxPageMisses limits the keys outside its bounds that a page in stored order passes in database 0, because the
+	// core may read it while other shards wait. Every other one costs a seek.
+	maxPageMisses = 2 * maxBriefKeys / keysPerSeek
+	// maxGuessedPageBytes limits the buffer that a page gets for records that it has not found yet.
+	maxGuessedPageBytes = 32 << 10
 )
 
 // errScanBesideWrites refuses a scan in an entry with writes, which would have to include unapplied writes. No client
@@ -33,126 +31,222 @@ var errScanBesideWrites = &katakv.Error{
 	Message: "a scan cannot follow writes to the same shard in one batch: send it by itself",
 }
 
-// Page implements [internode.Shard]. It returns one page of the shard's keys with a prefix, with their values, and the
-// cursor for the next page. Keys are sorted only within a slot, so the scan may need a seek in each slot. A page
-// therefore ends after maxPageSeeks seeks, even if it is empty.
-func (it internodeTx) Page(scan internode.Scan) command.Reply {
+// Page implements [internode.Shard].
+func (it internodeTx) Page(scan internode.Scan) internode.Page {
 	t := it.tx
-	if !t.ownsSlot(scan.Slot) {
-		return command.Reply{}
+	sorts := scan.Sorts(t.database)
+	if t.database != 0 {
+		scan.Slots = keyrange.Range{}.Slots(t.database)
+	}
+	if !t.ownsSlot(scan.Slots.First) {
+		return internode.Page{}
 	}
 	if t.mode != modeRead {
-		return command.ErrorReply(errScanBesideWrites)
+		t.refuse(errScanBesideWrites)
+		return internode.Page{}
 	}
-	last := t.shard.meta.Slots.Last
-	s := scanner{read: &t.read, prefix: scan.Prefix, slot: scan.Slot, start: scan.Start}
-	lastWanted := last
-	// A prefix with a complete hash tag confines all matching keys to one slot.
-	if only, ok := slot.OfPrefix(scan.Prefix); ok {
-		lastWanted = min(last, only)
-		if only > s.slot {
-			s.slot, s.start = only, nil
-		}
+	scan.Slots.Last = min(scan.Slots.Last, t.shard.meta.Slots.Last)
+	s := scanner{Scan: scan, read: &t.read, page: internode.Page{Next: int(scan.Slots.Last) + 1}}
+	// Expiry checks may set needsLater, which refers a read to the leader. A scan uses the replica's own time, so the
+	// flag is restored.
+	late := t.clock.needsLater
+	var err error
+	switch {
+	case sorts:
+		err = s.readAndSort()
+	case scan.Order != keyrange.Stored:
+		err = s.readInOrder()
+	case t.database == 0:
+		err = s.readSlots()
+	default:
+		err = s.readDatabase()
 	}
-	for seeks := 0; s.slot <= lastWanted && !s.full && seeks < maxPageSeeks && t.failure == nil; seeks++ {
-		s.seek(lastWanted)
-	}
-	if s.slot > lastWanted {
-		s.slot, s.start = last+1, nil
-	}
+	t.clock.needsLater = late
+	t.fail(err, "scan keys")
 	t.meter.own += s.bytes
-	s.page.Next, s.page.Start = int(s.slot), s.start
-	return s.page.Reply()
+	return s.page
 }
 
 // scanner reads one page of a scan.
 type scanner struct {
-	read   *keyReader
-	prefix []byte
-	// slot and start are where the scan continues.
-	slot  katakv.Slot
-	start []byte
+	internode.Scan
+	read *keyReader
 
-	page  internode.Page
+	page internode.Page
+	// bytes is the size of the keys and values in the page.
 	bytes int
-	full  bool
+	// target is the engine key at which the next key within the bounds may be.
+	target []byte
 }
 
-// seek scans the engine from the scanner's cursor, and adds the live keys with the prefix to the page. It stops at the
-// first key without the prefix, or when the page is full, and moves the cursor to where the scan continues. If neither
-// happens, the cursor moves past the slot last.
-func (s *scanner) seek(last katakv.Slot) {
-	span := layout.SlotSpan(layout.PrefixRecord, slot.Range{First: s.slot, Last: last})
-	span.Start = append(span.Start, s.prefix...)
-	if bytes.Compare(s.start, s.prefix) > 0 {
-		span.Start = append(span.Start[:layout.SlotKeyBytes], s.start...)
+// spanOf returns the engine keys of database 0 from the lower bound in the first slot to the upper bound in the last.
+func (s *scanner) spanOf(slots slot.Range) engine.Span {
+	span := layout.SlotSpan(layout.PrefixRecord, slots)
+	span.Start = append(span.Start, s.From...)
+	if s.To != nil {
+		span.End = layout.AppendRecordKeyAt(nil, 0, slots.Last, s.To)
 	}
-	ended := true
-	err := s.read.view.reader.Scan(span, func(engineKey, data []byte) bool {
-		at, key := layout.SlotOf(engineKey), layout.ClientKey(engineKey)
-		if !bytes.HasPrefix(key, s.prefix) {
-			s.skip(at, key)
-			ended = false
-			return false
-		}
-		if command.IsStaging(key) {
-			return true
-		}
-		record, err := s.read.view.decodeRecord(data)
-		if err != nil {
-			s.read.refuseDamaged(key, err)
-			return false
-		}
-		// Expiry checks may set needsLater, which refers a read to the leader. A scan uses the replica's own time, so
-		// the flag is restored.
-		late := s.read.clock.needsLater
-		if record.ExpiredAt(s.read.Now()) || s.read.allFieldsExpired(key, at, &record) {
-			s.read.clock.needsLater = late
-			return true
-		}
-		s.read.clock.needsLater = late
-		s.take(at, key, &record)
-		ended = ended && !s.full
-		return !s.full
-	})
-	s.read.fail(err, fmt.Sprintf("scan from slot %d", s.slot))
-	if ended {
-		s.slot = last + 1
-	}
+	return span
 }
 
-// skip moves from a key without the prefix to the next position where a key may have it.
-func (s *scanner) skip(at katakv.Slot, key []byte) {
-	if bytes.Compare(key, s.prefix) > 0 {
+// readInOrder reads keys that are stored in key order: those of one slot of database 0, or a single key.
+func (s *scanner) readInOrder() error {
+	span := s.spanOf(s.Slots)
+	if s.read.database != 0 {
+		key := layout.AppendRecordKey(nil, s.read.database, s.From)
+		span = engine.Span{Start: key, End: engine.Successor(key)}
+	}
+	if s.Order == keyrange.Descending {
+		return s.read.view.reader.ScanDown(span, s.take)
+	}
+	return s.read.view.reader.Scan(span, s.take)
+}
+
+// readSlots reads database 0 in stored order.
+func (s *scanner) readSlots() error {
+	span, misses := s.spanOf(s.Slots), 0
+	if string(s.Start) > string(s.From) {
+		span.Start = append(span.Start[:layout.SlotKeyBytes], s.Start...)
+	}
+	return engine.ScanSkipping(s.read.view.reader, span, func(engineKey, data []byte) (goOn bool) {
+		key := layout.ClientKey(engineKey)
+		if s.Contains(key) {
+			goOn = s.take(engineKey, data)
+		} else {
+			misses++
+			goOn = misses < maxPageMisses
+		}
+		if !goOn {
+			s.page.Next, s.page.Start = int(layout.SlotOf(engineKey)), bytes.Clone(key)
+		}
+		return goOn
+	}, s.skip)
+}
+
+// skip implements [engine.Skip] for database 0, so that a scan jumps over the keys outside the bounds. As in
+// [walker.skip], it tries one step before it seeks.
+func (s *scanner) skip(engineKey []byte) []byte {
+	if string(engineKey) < string(s.target) {
+		return s.target
+	}
+	at, key := layout.SlotOf(engineKey), layout.ClientKey(engineKey)
+	if s.Contains(key) {
+		return nil
+	}
+	if s.EndsBy(key) {
 		at++
 	}
-	s.slot, s.start = at, nil
+	s.target = layout.AppendRecordKeyAt(s.target[:0], 0, at, s.From)
+	return nil
 }
 
-// take adds a key to the page of a scan: a string with its value, a collection with only its type and number of
-// elements. If the page is full, it sets the cursor to this key instead. The first key of a page always fits, so that
-// the scan makes progress.
-func (s *scanner) take(at katakv.Slot, key []byte, r *layout.Record) {
-	size := len(key) + r.Size
-	if r.IsCollection() {
-		size = len(key)
+// readDatabase reads a database other than 0 in stored order. The page ends after maxBriefKeys, even if it is empty.
+func (s *scanner) readDatabase() error {
+	database, home := s.read.database, s.Slots.First
+	span := layout.DatabaseSpan(layout.PrefixRecord, database, home)
+	if len(s.Start) > 0 {
+		span.Start = engine.Successor(layout.AppendRecordKey(nil, database, s.Start[1:]))
 	}
-	if n := len(s.page.Records); n == maxPageRecords || (n > 0 && s.bytes+size > maxPageBytes) {
-		s.full = true
-		s.slot, s.start = at, bytes.Clone(key)
-		return
+	var last []byte
+	visited := 0
+	return s.read.view.reader.Scan(span, func(engineKey, data []byte) bool {
+		key := layout.ClientKey(engineKey)
+		goOn := visited < maxBriefKeys
+		if goOn && s.Contains(key) {
+			goOn = s.take(engineKey, data)
+		}
+		if !goOn {
+			s.page.Next, s.page.Start = int(home), internode.StartAfter(database, last)
+		}
+		last = append(last[:0], key...)
+		visited++
+		return goOn
+	})
+}
+
+// take adds a stored record to the page, unless it is hidden. It returns false if the record does not fit, or the scan
+// has failed. The first record always fits, so that a listing makes progress.
+func (s *scanner) take(engineKey, data []byte) bool {
+	stored, visible := s.decode(engineKey, data)
+	if !visible {
+		return s.read.refusal == nil
 	}
+	size := len(layout.ClientKey(engineKey))
+	if s.showsValue(&stored) {
+		size += stored.Size
+	}
+	if !s.fits(s.page.Count, s.bytes+size) {
+		s.page.More = true
+		return false
+	}
+	record := s.recordOf(engineKey, &stored)
+	if len(record.Value) > s.Bytes && stored.Kind == layout.KindLong { // it is in memory of its own
+		s.page.Large, record.Value = record.Value, nil
+	}
+	if s.page.Count == 0 {
+		s.page.Packed = slices.Grow(s.page.Packed, min(2*min(size, s.Bytes)*s.Count, maxGuessedPageBytes))
+	}
+	s.page.Packed = record.Append(s.page.Packed)
+	s.page.Count++
 	s.bytes += size
-	next := kata.Record{Key: bytes.Clone(key), Revision: r.Revision, ExpireAt: r.ExpireAt}
-	switch {
-	case r.IsCollection():
-		next.Type, next.Elements = r.ValueType(), r.Size
-	case r.Kind == layout.KindLong:
-		next.Value = s.read.readLong(key, at, r, 0, r.Size)
-	default:
-		next.Value = append([]byte{}, r.Payload...)
+	return s.read.refusal == nil
+}
+
+// fits reports whether a page with count records may take another, which brings its size to bytes.
+func (s *scanner) fits(count, bytes int) bool {
+	return count == 0 || count < s.Count && bytes <= s.Bytes
+}
+
+// decode returns a stored record, and whether clients see it. A damaged one refuses the scan.
+func (s *scanner) decode(engineKey, data []byte) (stored layout.Record, visible bool) {
+	key := layout.ClientKey(engineKey)
+	if command.IsStaging(key) {
+		return stored, false
 	}
-	s.page.Records = append(s.page.Records, next)
+	stored, err := s.read.view.decodeRecord(data)
+	if err != nil {
+		s.read.refuseDamaged(key, err)
+		return stored, false
+	}
+	expired := stored.ExpiredAt(s.read.Now()) || s.read.allFieldsExpired(key, layout.SlotOf(engineKey), &stored)
+	return stored, !expired
+}
+
+// showsValue reports whether the page has the value of a record: a string or a JSON document that is small enough.
+func (s *scanner) showsValue(r *layout.Record) bool {
+	isText := !r.IsCollection() || !s.OnlyStrings && r.DataType().WholeText != nil
+	return isText && r.Size < s.ValuesBelow
+}
+
+// recordOf returns a stored record as the page shows it. The result may alias the engine's memory.
+func (s *scanner) recordOf(engineKey []byte, r *layout.Record) keyrange.Record {
+	key := layout.ClientKey(engineKey)
+	record := keyrange.Record{Key: key, Revision: r.Revision, ExpireAt: r.ExpireAt, Size: r.Size}
+	if r.IsCollection() {
+		record.Type = r.ValueType().String()
+	}
+	switch at := layout.SlotOf(engineKey); {
+	case !s.showsValue(r):
+	case r.IsCollection():
+		record.Value = s.textOf(key, at, r)
+	case r.Kind == layout.KindLong:
+		record.Value = s.read.readLong(key, at, r, 0, r.Size)
+	case r.Size == 0:
+		record.Value = []byte{}
+	default:
+		record.Value = r.Payload
+	}
+	return record
+}
+
+// textOf returns the text of a JSON document. It does not look the key up, which would wait for a lock on it.
+func (s *scanner) textOf(key []byte, at katakv.Slot, r *layout.Record) []byte {
+	dataType := r.DataType()
+	text, isInHead := dataType.Text(r.Payload)
+	if isInHead {
+		return text
+	}
+	return dataType.WholeText(&elements{read: s.read, key: key, kind: r.Kind, slot: at, record: *r, changing: true})
 }
 
 // Changes implements [cdc.Shard]. It returns a page of the shard's change log, for CDC and other readers of changes.

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/katakv/katakv/internal/base/keyrange"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/cdc"
@@ -23,7 +24,9 @@ func TestStagingKeyIsHidden(t *testing.T) {
 	m := &mirror{t: t, next: s.Meta().Applied + 1, keys: map[modelKey]cdc.KeyChange{}}
 	listings := []command.Operation{
 		keyspace.ListRange(slot.All, []byte("*"), 1000, 10),
-		(&internode.Scan{Slot: slot.Of([]byte(name))}).Operation(),
+		internode.PreviousScan(0, slot.Of([]byte(name)), nil, nil),
+		scanOf(0, keyrange.Range{}, keyrange.Stored).Operation(0),
+		scanOf(0, keyrange.Range{}, keyrange.Descending).Operation(0),
 	}
 	for _, step := range []struct {
 		write command.Operation

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/keyrange"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
@@ -169,8 +170,8 @@ func Replies() []command.Reply {
 		RecordReply(katakv.MaxRevision, "v"),
 		kata.Change{Applied: true, Revision: 7}.Reply(),
 		(&internode.Page{
-			Next: katakv.SlotCount, Start: []byte{},
-			Records: []kata.Record{{Key: []byte("k"), Revision: 1, Value: []byte{}}},
+			Next: katakv.SlotCount, Start: []byte{}, Large: []byte{}, Count: 1,
+			Packed: keyrange.Pack([]keyrange.Record{{Key: []byte("k"), Revision: 1, Value: []byte{}}}),
 		}).Reply(),
 	}
 }

@@ -159,6 +159,9 @@ func (s *Store) find(key []byte) (kata.Record, bool) {
 	// they have the watched keys, too, and others that derive
 	named := s.op.Spec.Target == command.TargetFunctions || strings.HasSuffix(name, "transaction") ||
 		strings.HasPrefix(name, "sort")
+	if deleted := s.op.Spec.DeletedRange; deleted != nil {
+		named = deleted(s.op.Args).Bounds().Contains(key)
+	}
 	for i := range s.op.NumKeys() {
 		named = named || string(s.op.Key(i)) == string(key)
 	}

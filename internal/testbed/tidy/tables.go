@@ -60,6 +60,7 @@ var Packages = map[string]Rule{
 	"internal/base/english":      {Pure: true},
 	"internal/base/feature":      {Pure: true},
 	"internal/base/journey":      {Pure: true},
+	"internal/base/keyrange":     {Pure: true},
 	"internal/base/keyevent":     {Pure: true},
 	"internal/base/logqueue":     {Goroutines: true},
 	"internal/testbed/memnet":    {TestHelp: true},

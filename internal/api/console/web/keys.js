@@ -94,7 +94,7 @@ function startSearch() {
   showFound([]);
   try {
     const pattern = Key.typed(byID('pattern').value || '*', Number(database.value));
-    const next = `v1/kv?values=false&limit=${pageKeys}&database=${pattern.database}&match=${pattern.name}`;
+    const next = `v1/kv?order=stored&values=false&limit=${pageKeys}&database=${pattern.database}&match=${pattern.name}`;
     search = { database: pattern.database, found: [], next, running: new AbortController() };
     loadPage();
   } catch (problem) {

@@ -178,15 +178,28 @@ func CheckFeedWrite(op *command.Operation, database uint8, streams []FeedStream)
 	if len(streams) == 0 || !op.Writes() || op.MayHaveScripts() || op.Spec.Flags.Has(command.SpecConsumes) {
 		return nil
 	}
+	if op.Spec.DeletedRange != nil {
+		bounds := op.Spec.DeletedRange(op.Args).Bounds()
+		for i := range streams {
+			if s := &streams[i]; s.Database == database && bounds.Contains(s.Key) {
+				return s.writeRefusal()
+			}
+		}
+		return nil
+	}
 	// The ACL permissions distinguish the keys that a command writes from those that it only reads, such as COPY's
 	// source.
 	needs, others := op.Spec.KeyNeeds(op.Args)
 	for i := range op.NumKeys() {
 		if s := FeedStreamOf(streams, database, op.Key(i)); s != nil && needs&command.NeedsWrite != 0 {
-			return katakv.Errorf(katakv.CodeNoPermission, "'%s' is a stream of the cluster's changes, which "+
-				"clients only read: see the setting feed-streams", syntax.Printable(s.Key))
+			return s.writeRefusal()
 		}
 		needs = others
 	}
 	return nil
+}
+
+func (s *FeedStream) writeRefusal() *katakv.Error {
+	return katakv.Errorf(katakv.CodeNoPermission, "'%s' is a stream of the cluster's changes, which "+
+		"clients only read: see the setting feed-streams", syntax.Printable(s.Key))
 }

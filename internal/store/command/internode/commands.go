@@ -11,14 +11,6 @@ import (
 
 // The commands that only nodes use, with each other. Clients cannot call them.
 var _ = Commands.AddInternal(&command.Spec{
-	Name: "page", Arity: -4, Flags: command.SpecReadOnly, Target: command.TargetSlot, Options: syntax.CheckSlot(1),
-	Exec: func(tx command.Tx, args [][]byte) command.Reply {
-		if tx.Database() != 0 {
-			return databasePage(tx, scanOf(args))
-		}
-		return tx.Internode().(Shard).Page(scanOf(args))
-	},
-}, &command.Spec{
 	Name: "holdskeys", Arity: 2, Flags: command.SpecReadOnly, Target: command.TargetSlot, Options: syntax.CheckSlot(1),
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		from, _ := syntax.ParseInt(args[1])
@@ -57,7 +49,7 @@ var Commands command.Family
 // Shard is what these commands need of [command.Tx.Internode].
 type Shard interface {
 	// Page returns one page of a listing of keys.
-	Page(s Scan) command.Reply
+	Page(s Scan) Page
 	// HoldsKeys reports whether the command's database has keys in slot from or in a later slot of the same shard.
 	HoldsKeys(from katakv.Slot) bool
 	// LastChange returns the index of the last applied entry, and an index after which no entry has changed data.

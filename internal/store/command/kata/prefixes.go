@@ -64,8 +64,8 @@ const (
 )
 
 // ParseIn parses KATA IN database command [argument ...], which runs one command in a database without SELECT. It
-// returns the database and the inner command, whose arguments alias args. It accepts commands that shards execute and
-// searches, but neither FUNCTION, which has a database of its own, nor another KATA IN.
+// returns the database and the inner command, whose arguments alias args. It accepts commands that shards execute,
+// searches and KATA RANGE, but neither FUNCTION, which has a database of its own, nor another KATA IN.
 func ParseIn(args [][]byte) (database uint8, spec *command.Spec, rest [][]byte, err *katakv.Error) {
 	n, ok := syntax.ParseInt(args[inCommandAt-1])
 	if !ok || !command.DatabaseExists(n) {
@@ -75,8 +75,8 @@ func ParseIn(args [][]byte) (database uint8, spec *command.Spec, rest [][]byte, 
 	if spec, err = command.Resolve(rest); err != nil {
 		return 0, nil, rest, err
 	}
-	if !spec.RunsOnShards() && spec.Group != command.GroupSearch || spec.Target == command.TargetFunctions ||
-		spec.CommandAt == inCommandAt && spec.Name == "in" {
+	usesDatabase := spec.RunsOnShards() || spec.Group == command.GroupSearch || spec.Target == command.TargetDatabase
+	if !usesDatabase || spec.Target == command.TargetFunctions || spec.CommandAt == inCommandAt && spec.Name == "in" {
 		return 0, nil, rest,
 			syntax.Invalidf("KATA IN takes a command on keys or on a whole database, not '%s'",
 				syntax.Printable(rest[0]))

@@ -21,6 +21,7 @@ var Type = &command.DataType{
 	Commands: []*command.Family{&commands}, PacksElements: true,
 	RDB: rdb.ModuleType, Module: rdb.DocumentModule, Dump: dump, Valid: validDump, Restore: restore,
 	Text:        document.Inline,
+	WholeText:   document.Text,
 	Encoding:    func(collection.Store) string { return "raw" },
 	Bytes:       func(s collection.Store, _ int) int { return s.Size() },
 	FormatLevel: formatLevel,

@@ -26,6 +26,7 @@ type Store struct {
 	engine   *engine.Memory
 	writer   *kv.Writer
 	machines []*kv.ShardState
+	now      int64
 }
 
 // New returns the empty state of shards.
@@ -51,6 +52,13 @@ func New(t testing.TB, shards []placement.Shard) *Store {
 		s.machines = append(s.machines, m)
 	}
 	return s
+}
+
+// SetTime moves the clock of all shards, which begins at zero, to a time in milliseconds.
+func (s *Store) SetTime(now int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.now = now
 }
 
 // Execute executes an operation as a leader does, a write as an entry of its own. It returns the shard that answered,
@@ -103,10 +111,13 @@ func (s *Store) execute(m *kv.ShardState, op *command.Operation) (command.Reply,
 		return command.Reply{}, err
 	}
 	if !op.Writes() {
+		if s.now != 0 {
+			m = m.FrozenAt(s.now)
+		}
 		return m.Read(s.engine, op), nil
 	}
 	index, evaluator := m.Meta().Applied+1, kv.NewEvaluator(s.engine, m)
-	evaluator.Begin(index, layout.Stamp{})
+	evaluator.Begin(index, layout.Stamp{Time: s.now})
 	result, err := evaluator.Execute([]command.Operation{*op}, kv.Options{})
 	replies := result.Replies
 	if err != nil {

@@ -1,0 +1,8 @@
+// Package keyrange describes ranges of keys, and encodes the records in them. Nodes and the Go client share it.
+//
+// Keys are ordered as byte strings. See docs/decisions/0111-ranges.md.
+//
+// # Concurrency
+//
+// The package has no state. Its functions change no slice that they get, but their results may alias those.
+package keyrange
