@@ -38,6 +38,13 @@
 //	change, err := c.SetIf(ctx, "cart", edit(record.Value), client.IfRevision(record.Revision))
 //	if !change.Applied { ... } // another client has written the key
 //
+// # Ranges
+//
+// [Commands.Range] iterates over keys in order, and [Commands.DeleteRange] deletes them. Give related keys one hash
+// tag: their range is then cheap to read, and its deletion is atomic.
+//
+//	for entry, err := range c.Range(ctx, client.Prefix("{user1}:order:").Reverse().Limit(10)) { ... }
+//
 // # Hashes, lists, sets and sorted sets
 //
 // Methods have the names of the commands: [Commands.HSet], [Commands.LPush], [Commands.SAdd], [Commands.ZAdd] and so
