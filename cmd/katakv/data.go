@@ -30,6 +30,12 @@ type dataFlags struct {
 // register adds the flags that get, put, del and incr share. It also makes the command warn about a misspelled
 // $KATAKV_ADDR, which would otherwise silently send the request to the default node.
 func (f *dataFlags) register(cmd *cobra.Command) {
+	f.registerUntraced(cmd)
+	f.tracing.register(cmd)
+}
+
+// registerUntraced is register for a command that has no request trace.
+func (f *dataFlags) registerUntraced(cmd *cobra.Command) {
 	f.addr.add(cmd, discovery.Plain)
 	f.addr.given = os.Getenv(config.EnvName(addrVariable))
 	cmd.Flags().Lookup("addr").Usage += " [$KATAKV_ADDR]"
@@ -37,7 +43,6 @@ func (f *dataFlags) register(cmd *cobra.Command) {
 	cmd.Flags().DurationVar(&f.timeout, "timeout", client.DefaultTimeout, "request timeout")
 	positive(cmd.Flags(), "timeout")
 	addJSONFlag(cmd, &f.asJSON)
-	f.tracing.register(cmd)
 	addAccess(cmd)
 	cmd.PreRun = func(cmd *cobra.Command, _ []string) {
 		warnOfStrays(cmd.ErrOrStderr(), func(s config.Stray) bool { return s.Near == config.EnvName(addrVariable) })

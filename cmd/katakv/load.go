@@ -57,7 +57,7 @@ record differs.`,
   zcat users.gz | katakv load - --key id
   katakv load users.csv --key id --prefix user: --hash
   katakv load prices.csv --key sku --columns sku,name,price --encoding windows-1252
-  curl -s 'http://127.0.0.1:7401/v1/kv?prefix=user:' | katakv load - --addr 127.0.0.1:8301`,
+  curl -s 'http://127.0.0.1:7401/v1/kv?prefix=user:&order=stored' | katakv load - --addr 127.0.0.1:8301`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return f.run(cmd.Context(), args[0], cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr())
