@@ -51,7 +51,7 @@ func (c *Client) sleep(ctx context.Context, pause time.Duration) error {
 		return nil
 	case <-ctx.Done():
 		return causeOf(ctx)
-	case <-c.closed:
+	case <-c.lifetime.Done():
 		return ErrClosed
 	}
 }

@@ -14,28 +14,29 @@ import (
 )
 
 // Client executes commands on a cluster: it chooses the node for each command, keeps connections open, and retries
-// commands where that is safe. It may be used from any goroutine. Its only own goroutines serve calls that share a
-// connection.
+// commands where that is safe. It may be used from any goroutine. Until it is closed, it checks the nodes and follows
+// the cluster map in the background.
 type Client struct {
 	// Commands are the commands of the client, with the options of [Config.Options].
 	Commands
 
-	config      Config
-	cluster     katakv.ClusterID
-	ids         *requestIDs
-	random      *lockedRand
-	closed      chan struct{}
-	nextNode    atomic.Uint64 // position in the round-robin of anyNode
-	newestEpoch atomic.Uint64 // the newest map epoch that a node has reported with a reply
+	config   Config
+	cluster  katakv.ClusterID
+	ids      *requestIDs
+	random   *lockedRand
+	lifetime context.Context // of the work in the background; ends with the cause ErrClosed
+	end      context.CancelCauseFunc
+	nextNode atomic.Uint64 // position in the round-robin of anyNode
 	// routes is nil while only plain ports are known. It is stored under mu.
 	routes atomic.Pointer[routes]
 
 	mu struct {
 		sync.Mutex
-		closed     bool
-		nodes      map[string]*node
-		refreshing chan struct{} // closed when the running refresh ends; nil when none runs
-		refreshed  time.Time
+		closed       bool
+		nodes        map[string]*node
+		refreshing   bool
+		refreshBegan time.Time
+		refreshDone  chan struct{} // closed and replaced whenever a refresh ends
 	}
 }
 
@@ -46,13 +47,15 @@ func Open(ctx context.Context, config Config) (*Client, error) {
 		return nil, fmt.Errorf("open client: %w", err)
 	}
 	config.Addresses = slices.Clone(config.Addresses)
-	c := &Client{config: config, ids: newRequestIDs(), random: newLockedRand(), closed: make(chan struct{})}
-	c.mu.nodes = map[string]*node{}
+	c := &Client{config: config, ids: newRequestIDs(), random: newLockedRand()}
+	c.lifetime, c.end = context.WithCancelCause(context.Background())
+	c.mu.nodes, c.mu.refreshDone = map[string]*node{}, make(chan struct{})
 	c.Commands = Commands{client: c}.With(config.Options...)
 	if err := c.open(ctx); err != nil {
 		c.Close()
 		return nil, fmt.Errorf("open client: %w", err)
 	}
+	go c.monitor()
 	return c, nil
 }
 
@@ -64,15 +67,15 @@ func (c *Client) open(ctx context.Context) error {
 	defer cancel()
 	failures := map[string]error{}
 	for pause := retryDelays.First; ; pause = retryDelays.Next(pause) {
-		for _, n := range c.mapSources() {
-			info, err := n.fetchClusterInfo(ctx)
-			if err == nil {
-				c.cluster = info.cluster
-				c.routes.Store(info.routes)
+		for answer := range c.askNodes(ctx) {
+			if answer.err == nil {
+				c.cluster = answer.cluster
+				c.routes.Store(answer.routes)
 				return nil
 			}
-			if failures[n.addr] == nil || ctx.Err() == nil { // the end of the context must not hide an earlier cause
-				failures[n.addr] = err
+			// The end of the context must not hide an earlier cause.
+			if failures[answer.addr] == nil || ctx.Err() == nil {
+				failures[answer.addr] = answer.err
 			}
 		}
 		if len(failures) == len(c.config.Addresses) && allPermanent(failures) {
@@ -106,7 +109,7 @@ func (c *Client) Close() {
 		return
 	}
 	c.mu.closed = true
-	close(c.closed)
+	c.end(ErrClosed)
 	for _, n := range c.mu.nodes {
 		n.close() // Client.mu is taken before node.mu
 	}
@@ -133,7 +136,7 @@ func (c *Client) node(addr string) *node {
 	defer c.mu.Unlock()
 	n := c.mu.nodes[addr]
 	if n == nil {
-		n = newNode(addr, &c.config, func() bool { return c.routes.Load() == nil })
+		n = newNode(c.lifetime, addr, &c.config, func() bool { return c.routes.Load() == nil })
 		// A pool that is created after Close must not open connections, since nothing would close them.
 		n.mu.closed = c.mu.closed
 		c.mu.nodes[addr] = n
@@ -154,29 +157,18 @@ func (c *Client) forgetNodes(fresh *routes) {
 	}
 }
 
-// knownAddrs returns the configured addresses and those of the map.
-func (c *Client) knownAddrs() []string {
-	addrs := slices.Clone(c.config.Addresses)
+// activeAddrs returns the addresses to which commands are sent. With a cluster map those are only the map's: configured
+// addresses may be other ports of the same nodes. The caller must not change the slice.
+func (c *Client) activeAddrs() []string {
 	if known := c.routes.Load(); known != nil {
-		addrs = append(addrs, known.addrs...)
+		return known.addrs
 	}
-	slices.Sort(addrs)
-	return slices.Compact(addrs)
+	return c.config.Addresses
 }
 
-// anyNode picks a node, round-robin, for a command that any node can execute. It skips nodes that failed recently,
-// unless all did. With a cluster map it uses only the map's addresses: configured addresses may be other ports of the
-// same nodes.
+// anyNode picks one of the healthiest nodes, round-robin, for a command that any node can execute.
 func (c *Client) anyNode() *node {
-	addrs := c.config.Addresses
-	if known := c.routes.Load(); known != nil {
-		addrs = known.addrs
-	}
+	addrs := c.activeAddrs()
 	start := int(c.nextNode.Add(1) % uint64(len(addrs)))
-	for i := range addrs {
-		if n := c.node(addrs[(start+i)%len(addrs)]); !n.failedRecently() {
-			return n
-		}
-	}
-	return c.node(addrs[start])
+	return c.healthiest(len(addrs), start, func(i int) string { return addrs[i] })
 }

@@ -141,32 +141,6 @@ func TestReplicasShareReads(t *testing.T) {
 	})
 }
 
-// A newer epoch in an answer makes the client fetch the map.
-func TestEpochsAreFollowed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := startInMemory(t, 2, false)
-		c := f.open(nil)
-		time.Sleep(10 * time.Millisecond)
-		f.on(func(_ int, command string) string {
-			if strings.HasPrefix(command, "KATA WITH") {
-				return with(bulk("v"), 1, 1, 9)
-			}
-			return ""
-		})
-		f.mu.Lock()
-		f.epoch, f.leader, f.maps = 9, 1, 0
-		f.mu.Unlock()
-		for range 2 {
-			if _, err := c.With(client.Strong()).Get(t.Context(), "k"); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if seen := f.take(); len(seen) != 2 || seen[0][0] != '0' || seen[1][0] != '1' || f.maps != 1 {
-			t.Errorf("sent %q, and asked for the map %d times", seen, f.maps)
-		}
-	})
-}
-
 // A batch is sent in chunks that fit the socket buffers. Each command fails on its own, and is retried if that is safe.
 func TestBatches(t *testing.T) {
 	f := startScripted(t, 2, false)

@@ -19,7 +19,7 @@ const (
 	MaxCallTimeout = 4 * time.Minute
 
 	// DefaultAttemptTimeout ends one attempt of a command that can be retried. It is longer than a busy node takes, and
-	// is how long a hanging node delays a call.
+	// is how long a node that begins to hang delays the calls under way. Later calls avoid that node.
 	DefaultAttemptTimeout = 2 * time.Second
 
 	// DefaultMaxConns bounds the connections to one node. More concurrent commands are better sent as a batch.
@@ -46,7 +46,8 @@ type Config struct {
 	AttemptTimeout time.Duration
 
 	// MaxConns bounds the connections to each node; further calls wait for one. Blocking commands, such as
-	// [Commands.BLPop], have as many connections of their own. Zero means [DefaultMaxConns].
+	// [Commands.BLPop], have as many connections of their own, and the client's checks of the node up to two. Zero
+	// means [DefaultMaxConns].
 	MaxConns int
 
 	// TLS, if set, makes all connections use TLS. User and Password authenticate each connection; see [Options].

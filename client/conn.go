@@ -67,6 +67,7 @@ type Conn struct {
 	text     []byte   // reused by Send
 	parser   *resp.ReplyParser
 	received bool // at least one byte has arrived
+	answered bool // a reply has arrived since the connection left its pool
 	// blockFor extends the timeout for replies: the longest wait for elements of the pending commands.
 	blockFor time.Duration
 
@@ -276,6 +277,7 @@ func (c *Conn) Receive(ctx context.Context) (Value, error) {
 		}
 		value, err = c.parser.Next()
 	}
+	c.answered = true
 	if c.pending--; c.pending == 0 {
 		c.blockFor = 0 // blocking commands no longer extend the reply timeout
 	}

@@ -15,6 +15,10 @@
 // A [Client] keeps a bounded number of connections to each node. Any number of goroutines may use it; under load, their
 // quick commands share connections. Close it in the end.
 //
+// The client checks the nodes and fetches the map in the background, about once a second and whenever a node does not
+// answer. So it avoids a node that hangs however short the deadlines of its calls are, and follows the cluster while it
+// is idle.
+//
 // # Outcomes
 //
 // A command that returns nil was applied. Every error matches exactly one of the two other outcomes:
@@ -141,7 +145,9 @@
 //	goroutine         started by              receives               ends
 //	batch of a node   a call to several nodes the node's replies     before the call returns
 //	sharing.run       calls under load        replies of many calls  when no call waits
+//	Client.monitor    Open                    nothing                with Close
+//	probe, refresh    the monitor, or a call  the node's replies     at their timeout, or with Close
 //
-// Locks: Client.mu is taken before node.mu; Session.mu, requestIDs.mu and lockedRand.mu are never held with
+// Locks: Client.mu is taken before node.mu; health.mu, Session.mu, requestIDs.mu and lockedRand.mu are never held with
 // another lock.
 package client

@@ -53,7 +53,6 @@ func (c *Client) run(ctx context.Context, set settings, calls []*call) {
 	ctx, cancel := c.withCallTimeout(ctx, calls[0].blockFor) // a blocking command is always alone
 	defer cancel()
 	e := execution{client: c, set: set, started: time.Now(), pause: retryDelays.First}
-	c.refreshIfOutdated(ctx)
 	left := calls
 	for {
 		if ended := e.stopReason(ctx); ended != nil {
@@ -97,10 +96,8 @@ func unfinished(calls []*call) []*call {
 // closed client, the end of ctx, and [MaxCallTimeout], after which the cluster may have forgotten the
 // request ids and would apply a retried write again.
 func (e *execution) stopReason(ctx context.Context) error {
-	select {
-	case <-e.client.closed:
+	if e.client.lifetime.Err() != nil {
 		return ErrClosed
-	default:
 	}
 	if err := causeOf(ctx); err != nil {
 		return err
@@ -122,7 +119,7 @@ func (e *execution) nextRound(left []*call) []*nodeBatch {
 	prefix := e.prefixBytes()
 	var round []*nodeBatch
 	for _, k := range left {
-		n := e.chooseNode(k)
+		n := e.chooseNode(e.routes, k)
 		i := slices.IndexFunc(round, func(b *nodeBatch) bool { return b.node == n })
 		if i < 0 {
 			i = len(round)
@@ -160,27 +157,21 @@ func (k *call) size() int {
 }
 
 // chooseNode returns the node for a call: the target of a redirect, the leader of the slot, or a random replica for
-// reads that followers may answer. It avoids replicas that failed recently if there are others.
-func (e *execution) chooseNode(k *call) *node {
+// reads that followers may answer. Of several replicas it takes the healthiest.
+func (e *execution) chooseNode(known *routes, k *call) *node {
 	c := e.client
 	switch {
 	case k.redirect != "":
 		return c.node(k.redirect)
-	case e.routes == nil || k.slot == noSlot:
+	case known == nil || k.slot == noSlot:
 		return c.anyNode()
 	}
-	held := &e.routes.ranges[e.routes.find(katakv.Slot(k.slot))]
+	held := &known.ranges[known.find(katakv.Slot(k.slot))]
 	if k.writes || !e.set.anyReplica() {
 		return c.node(held.Leader)
 	}
 	count := 1 + len(held.Followers)
-	first := c.random.below(count)
-	for i := range count {
-		if n := c.node(held.replica((first + i) % count)); !n.failedRecently() {
-			return n
-		}
-	}
-	return c.node(held.replica(first))
+	return c.healthiest(count, c.random.below(count), held.replica)
 }
 
 // sendRound sends the batches of a round in parallel and waits for their replies.
@@ -200,6 +191,11 @@ func (e *execution) sendRound(ctx context.Context, round []*nodeBatch) {
 // each. The batch normally takes a connection from the node's pool. If it is small and quick, and the node already has
 // enough such exchanges in flight, it shares a connection with the batches of other goroutines instead.
 func (e *execution) exchange(ctx context.Context, b *nodeBatch) {
+	// On plain ports a suspect node is chosen only if all are, and no map could name a better one.
+	mayHang := e.routes != nil && b.node.health.suspect.Load()
+	if mayHang && !e.awaitSuspect(ctx, b) {
+		return
+	}
 	if b.canShare() {
 		if !b.sharing().tryBegin() {
 			e.exchangeShared(ctx, b)
@@ -211,10 +207,6 @@ func (e *execution) exchange(ctx context.Context, b *nodeBatch) {
 	blocking := b.calls[0].blockFor > 0
 	conn, err := b.node.take(ctx, timeout, reliable, blocking)
 	if err != nil {
-		// If the caller's context has ended, the failure says nothing about the node.
-		if ctx.Err() == nil {
-			b.node.markFailed()
-		}
 		e.failAll(b, b.calls, err)
 		return
 	}
@@ -271,8 +263,8 @@ func (e *execution) failAll(b *nodeBatch, calls []*call, err error) {
 }
 
 // recordReply records the reply to a call, or its error, and updates the routing state from it. A final reply advances
-// the session and the newest known epoch. A MOVED redirect corrects the slot's leader. A retryable failure marks the
-// batch as outdated, so that the cluster map is fetched again before the next round.
+// the session. A MOVED redirect corrects the slot's leader. A retryable failure marks the batch as outdated, so that
+// the cluster map is fetched again before the next round.
 func (e *execution) recordReply(b *nodeBatch, k *call, value Value, err error) {
 	v := k.recordReply(value, err, &e.set)
 	b.worst = max(b.worst, v)
@@ -280,7 +272,6 @@ func (e *execution) recordReply(b *nodeBatch, k *call, value Value, err error) {
 	switch {
 	case v == stepDone:
 		e.set.session.observe(k.served, k.epoch)
-		e.client.recordEpoch(k.epoch)
 	case v != stepRedirect:
 		b.outdated = true
 	case errors.As(err, &reply):
@@ -305,7 +296,7 @@ func (e *execution) prepareNextRound(ctx context.Context, round []*nodeBatch) {
 		worst, stale = max(worst, b.worst), stale || b.outdated
 	}
 	switch worst {
-	case stepDone: // nothing failed: calls did not fit into the round
+	case stepDone: // nothing failed: calls did not fit into the round, or have another node now
 		e.redirects, e.pause = 0, retryDelays.First
 		return
 	case stepRedirect:
@@ -315,7 +306,7 @@ func (e *execution) prepareNextRound(ctx context.Context, round []*nodeBatch) {
 	}
 	redirectLoop := e.redirects > maxRedirects
 	if stale || redirectLoop {
-		e.client.refresh(ctx, e.routes, minRefresh)
+		e.client.awaitRefresh(ctx)
 	}
 	if worst == stepRedirect && !redirectLoop {
 		return

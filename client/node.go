@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -14,9 +15,6 @@ const (
 
 	// maxIdle is how long a connection may be idle before it is closed.
 	maxIdle = time.Minute
-
-	// avoidFor is how long a node that failed is avoided if another node can be used.
-	avoidFor = time.Second
 )
 
 // node is the connection pool for one address. A server answers the commands of a connection in order, so each
@@ -30,13 +28,14 @@ type node struct {
 	blockingInUse chan struct{} // the same for blocking commands, so that they leave connections to others
 
 	reads, writes sharing
+	health        health
+	fetching      atomic.Bool // a request for the map is under way
 
 	mu struct {
 		sync.Mutex
-		idle   []idleConn // the most recently used last; at most MaxConns
+		idle   []idleConn // the most recently used last
 		open   map[*Conn]struct{}
 		closed bool
-		failed time.Time // the last failure; zero after a success
 	}
 }
 
@@ -48,13 +47,14 @@ type idleConn struct {
 
 // newNode returns an empty connection pool for addr. Two semaphores each allow MaxConns connections in use: blocking
 // commands have their own, so that they cannot starve other calls. reads and writes are the queues in which quick calls
-// of different goroutines share a round trip.
-func newNode(addr string, config *Config, mayBePlain func() bool) *node {
+// of different goroutines share a round trip. Probes end with ctx.
+func newNode(ctx context.Context, addr string, config *Config, mayBePlain func() bool) *node {
 	n := &node{addr: addr, dialTimeout: config.AttemptTimeout, inUse: make(chan struct{}, config.MaxConns)}
 	n.blockingInUse = make(chan struct{}, config.MaxConns)
 	n.options = Options{Timeout: config.AttemptTimeout, TLS: config.TLS, User: config.User, Password: config.Password}
 	n.mayBePlain = mayBePlain
 	n.reads.node, n.writes.node = n, n
+	n.health.sendProbe = func() { n.sendProbe(ctx) }
 	n.mu.open = map[*Conn]struct{}{}
 	return n
 }
@@ -76,15 +76,30 @@ func (n *node) take(ctx context.Context, timeout time.Duration, reliable, blocki
 			return nil, n.unsent("wait for a connection to", causeOf(ctx))
 		}
 	}
+	if !blocking {
+		n.health.expectAnswer()
+	}
+	conn, err := n.checkOut(ctx, timeout, reliable)
+	if err != nil {
+		<-inUse
+	}
+	return conn, err
+}
+
+// checkOut is [node.take] without the limit on connections. The caller returns the connection with checkIn.
+func (n *node) checkOut(ctx context.Context, timeout time.Duration, reliable bool) (*Conn, error) {
 	conn, err := n.reuse(ctx, reliable)
 	if conn == nil && err == nil {
 		conn, err = n.dial(ctx)
 	}
 	if err != nil {
-		<-inUse
+		// If the caller's context has ended, the failure says nothing about the node.
+		if ctx.Err() == nil {
+			n.health.recordFailure()
+		}
 		return nil, err
 	}
-	conn.timeout = timeout
+	conn.timeout, conn.answered = timeout, false
 	return conn, nil
 }
 
@@ -149,12 +164,20 @@ func (n *node) unsent(doing string, err error) *ConnError {
 	return &ConnError{Addr: n.addr, Doing: doing, Unsent: true, Err: err}
 }
 
-// put returns a connection from take to the pool, and frees its place in the semaphore. A connection that is broken or
-// has unread replies is closed, because its next user would get the wrong replies. If the server or the network broke
-// it, the node is marked as failed and all idle connections are closed too: they have probably broken as well.
-// Returning a healthy connection clears that mark and closes the connections idle for longer than maxIdle.
+// put returns a connection from take to the pool, and frees its place in the semaphore.
 func (n *node) put(conn *Conn, blocking bool) {
+	n.checkIn(conn)
+	<-n.inUseFor(blocking)
+}
+
+// checkIn returns a connection to the pool, and reports to the node's health how it has fared. A connection that is
+// broken or has unread replies is closed, because its next user would get the wrong replies. If the server or the
+// network broke it, all idle connections are closed too: they have probably broken as well. Returning a healthy
+// connection closes those idle for longer than maxIdle.
+func (n *node) checkIn(conn *Conn) {
 	broken := conn.Err() != nil || conn.Pending() > 0
+	failed := broken && !closedByUser(conn.Err())
+	answered := !broken && conn.answered // another goroutine may use conn once it is in the pool
 	if !broken {
 		conn.unwatch()
 	}
@@ -162,15 +185,13 @@ func (n *node) put(conn *Conn, blocking bool) {
 	var closing []*Conn
 	n.mu.Lock()
 	switch {
-	case broken && !closedByUser(conn.Err()):
-		n.mu.failed = now
+	case failed:
 		closing = append(n.takeIdleLocked(now), conn)
 	case broken:
 		closing = append(closing, conn)
 	case n.mu.closed:
 		closing = append(closing, conn)
 	default:
-		n.mu.failed = time.Time{}
 		closing = n.takeIdleLocked(now.Add(-maxIdle))
 		n.mu.idle = append(n.mu.idle, idleConn{conn, now})
 	}
@@ -178,7 +199,11 @@ func (n *node) put(conn *Conn, blocking bool) {
 	for _, conn := range closing {
 		n.drop(conn)
 	}
-	<-n.inUseFor(blocking)
+	if failed {
+		n.health.recordFailure()
+	} else if answered {
+		n.health.recordAnswer()
+	}
 }
 
 // closedByUser reports whether the caller, not the server or the network, ended the connection.
@@ -208,20 +233,6 @@ func (n *node) drop(conn *Conn) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	delete(n.mu.open, conn)
-}
-
-// markFailed records that the node could not be reached, so that other nodes are preferred for avoidFor.
-func (n *node) markFailed() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.mu.failed = time.Now()
-}
-
-// failedRecently reports whether the node has failed within the last avoidFor.
-func (n *node) failedRecently() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return !n.mu.failed.IsZero() && time.Since(n.mu.failed) < avoidFor
 }
 
 // retire shuts the pool down gracefully, for a node that has left the cluster map. It closes the idle connections.

@@ -3,201 +3,191 @@ package client
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"strconv"
-	"strings"
+	"iter"
+	"slices"
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/session"
 )
 
 const (
-	// mapTimeout bounds how long one node may take to return the map.
-	mapTimeout = time.Second
-
-	// maxMapSources is how many nodes a refresh asks for the map at most: more than are likely to be down at a time.
+	// maxMapSources is how many nodes of the map a refresh asks at most, and how many other configured addresses: more
+	// than are likely to be down at a time.
 	maxMapSources = 5
+
+	// hedgeDelay is how long a request for the map waits for one node before it also asks the next. It is all that a
+	// node that hangs can add to [Open] or to a refresh.
+	hedgeDelay = 25 * time.Millisecond
 
 	// minRefresh is the least time between two refreshes, so that a thousand calls that fail together cause one.
 	minRefresh = 50 * time.Millisecond
 
-	// minOutdatedRefresh is the least time between refreshes that have no other reason than a newer epoch.
-	minOutdatedRefresh = time.Second
+	// monitorInterval is the longest pause of the monitor in a small cluster. A node is drained for at least two
+	// seconds before it can be removed, so even an idle client learns its successors in time.
+	monitorInterval = time.Second
+
+	// monitorIntervalPerEntry is the pause for each slot range of the map, or each plain port, if that sum is longer.
+	// It bounds the traffic of an idle client in a large cluster.
+	monitorIntervalPerEntry = 20 * time.Millisecond
 )
 
-// clusterInfo is what a node reports about its cluster.
-type clusterInfo struct {
-	cluster katakv.ClusterID
-	routes  *routes // nil on a plain port
-}
-
-// fetchClusterInfo fetches the cluster's id and map from the node, in one pipelined round trip. KATA SESSION returns a
-// token that contains the id, CLUSTER INFO has the map's epoch, and CLUSTER SLOTS the slot ranges. A plain port rejects
-// CLUSTER SLOTS; the result then has no routes.
-func (n *node) fetchClusterInfo(ctx context.Context) (clusterInfo, error) {
-	// These reads are safe to repeat and do not block, so any pooled connection will do.
-	conn, err := n.take(ctx, mapTimeout, false, false)
-	if err != nil {
-		n.markFailed()
-		return clusterInfo{}, err
-	}
-	defer n.put(conn, false)
-	for _, words := range [][]any{{"KATA", "SESSION"}, {"CLUSTER", "INFO"}, {"CLUSTER", "SLOTS"}} {
-		if err := conn.Send(words...); err != nil {
-			return clusterInfo{}, err
+// monitor probes all nodes and refreshes the map periodically, until the client is closed. So calls need not fail for
+// the client to learn that a node hangs, has recovered or has been replaced.
+func (c *Client) monitor() {
+	for {
+		entries := len(c.config.Addresses)
+		if known := c.routes.Load(); known != nil {
+			entries = len(known.ranges)
 		}
-	}
-	if err := conn.Flush(ctx); err != nil {
-		return clusterInfo{}, err
-	}
-	// Receive all replies even after an error, so that the connection can be reused.
-	token, err1 := conn.Receive(ctx)
-	info, err2 := conn.Receive(ctx)
-	slots, err3 := conn.Receive(ctx)
-	plain := isPlain(err3)
-	if plain {
-		err2, err3 = nil, nil // a plain port may refuse both
-	}
-	if err := cmp.Or(err1, err2, err3); err != nil { // a broken connection returns the same error each time
-		return clusterInfo{}, fmt.Errorf("ask %s for the map: %w", n.addr, err)
-	}
-	return n.parseClusterInfo(token, info, slots, plain)
-}
-
-// isPlain recognises the reply of a plain port to CLUSTER SLOTS, which is worded as in Redis.
-func isPlain(err error) bool {
-	var reply *ReplyError
-	return errors.As(err, &reply) && strings.Contains(reply.Text, "cluster support disabled")
-}
-
-// parseClusterInfo decodes the replies to KATA SESSION (token), CLUSTER INFO (info) and CLUSTER SLOTS (slots) into the
-// cluster's id and the routing table. For a plain port it returns only the id, since such a port routes commands
-// itself.
-func (n *node) parseClusterInfo(token, info, slots Value, plain bool) (clusterInfo, error) {
-	cluster, err := session.ClusterOf(token.Bytes)
-	if err != nil {
-		return clusterInfo{}, fmt.Errorf("the answer of %s to KATA SESSION: %w", n.addr, err)
-	}
-	if plain {
-		return clusterInfo{cluster: cluster}, nil
-	}
-	ranges, failure := newSlotRanges(slots, n.addr)
-	if failure != nil {
-		return clusterInfo{}, fmt.Errorf("the cluster's slots from %s: %w", n.addr, failure)
-	}
-	epoch, failure := epochIn(info.Text())
-	if failure != nil {
-		return clusterInfo{}, fmt.Errorf("the answer of %s to CLUSTER INFO: %w", n.addr, failure)
-	}
-	return clusterInfo{cluster: cluster, routes: newRoutes(epoch, ranges)}, nil
-}
-
-// epochIn returns the map's epoch from a reply to CLUSTER INFO.
-func epochIn(info string) (katakv.Epoch, error) {
-	const name = "cluster_current_epoch:"
-	for line := range strings.Lines(info) {
-		if digits, ok := strings.CutPrefix(line, name); ok {
-			n, err := strconv.ParseUint(strings.TrimSpace(digits), 10, 64)
-			return katakv.Epoch(n), err
+		err := c.sleep(c.lifetime, max(monitorInterval, time.Duration(entries)*monitorIntervalPerEntry))
+		if err != nil {
+			return
 		}
+		for _, addr := range c.activeAddrs() {
+			c.node(addr).health.probe()
+		}
+		c.refresh()
 	}
-	return 0, errors.New("the reply has no epoch")
 }
 
-// refresh fetches the cluster map and replaces the client's routes. known are the routes that the caller found
-// outdated; if another map has been fetched since, there is nothing to do. Concurrent callers share one fetch, so that
-// many calls that fail together do not flood the nodes. If no node answers, or the last refresh began less than gap
-// ago, the routes stay as they are.
-func (c *Client) refresh(ctx context.Context, known *routes, gap time.Duration) {
-	if known == nil {
-		return // without a map, nodes forward the commands
-	}
+// refresh begins to fetch the cluster map and to replace the client's routes. The fetch runs in the background, so that
+// it outlives the deadline of the call that needs it. If no node answers, the routes stay as they are.
+//
+// So that many calls that fail together do not flood the nodes, refresh begins nothing while a fetch is running or
+// within minRefresh of the last one. Nor does it on plain ports. done is closed when the next fetch ends.
+func (c *Client) refresh() (done <-chan struct{}, running bool) {
 	c.mu.Lock()
-	// Compare the fetch counts, not the pointers: a redirect also replaces the routes, but corrects only one leader.
-	if c.routes.Load().fetched != known.fetched || time.Since(c.mu.refreshed) < gap {
-		c.mu.Unlock()
+	defer c.mu.Unlock()
+	isDue := c.routes.Load() != nil && time.Since(c.mu.refreshBegan) >= minRefresh
+	if isDue && !c.mu.refreshing {
+		c.mu.refreshing, c.mu.refreshBegan = true, time.Now()
+		go c.replaceRoutes()
+	}
+	return c.mu.refreshDone, c.mu.refreshing
+}
+
+// awaitRefresh calls [Client.refresh], and waits for the fetch if one is running, at most until ctx ends.
+func (c *Client) awaitRefresh(ctx context.Context) {
+	done, running := c.refresh()
+	if !running {
 		return
 	}
-	if running := c.mu.refreshing; running != nil {
-		c.mu.Unlock()
-		select {
-		case <-running:
-		case <-ctx.Done():
-		}
-		return
+	select {
+	case <-done:
+	case <-ctx.Done():
 	}
-	done := make(chan struct{})
-	c.mu.refreshing, c.mu.refreshed = done, time.Now()
-	c.mu.Unlock()
+}
 
-	fresh := c.fetchRoutes(ctx)
-
+// replaceRoutes is the goroutine of a refresh.
+func (c *Client) replaceRoutes() {
+	fresh := c.fetchRoutes()
 	c.mu.Lock()
-	c.mu.refreshing = nil
 	if fresh != nil {
-		fresh.fetched = c.routes.Load().fetched + 1
 		c.routes.Store(fresh)
 	}
+	close(c.mu.refreshDone)
+	c.mu.refreshing, c.mu.refreshDone = false, make(chan struct{})
 	c.mu.Unlock()
-	close(done)
 	if fresh != nil {
 		c.forgetNodes(fresh)
 	}
 }
 
-// recordEpoch raises newestEpoch to the epoch of the cluster map that a node has reported, if that is higher. A later
-// call then refreshes the routes.
-func (c *Client) recordEpoch(epoch katakv.Epoch) {
-	for newest := c.newestEpoch.Load(); uint64(epoch) > newest; newest = c.newestEpoch.Load() {
-		c.newestEpoch.CompareAndSwap(newest, uint64(epoch))
-	}
-}
-
-// refreshIfOutdated fetches the map if a node has replied with a newer epoch.
-func (c *Client) refreshIfOutdated(ctx context.Context) {
-	if known := c.routes.Load(); known != nil && uint64(known.epoch) < c.newestEpoch.Load() {
-		c.refresh(ctx, known, minOutdatedRefresh)
-	}
-}
-
-// fetchRoutes tries a few nodes in turn, and returns the first usable cluster map, or nil. It skips a map with a lower
-// epoch, which comes from a lagging node, and the map of another cluster, which may have taken over an address.
-func (c *Client) fetchRoutes(ctx context.Context) *routes {
-	for _, n := range c.mapSources() {
-		info, err := n.fetchClusterInfo(ctx)
-		if ctx.Err() != nil {
-			return nil
-		}
-		known := c.routes.Load()
-		if err == nil && info.routes != nil && info.cluster == c.cluster && info.routes.epoch >= known.epoch {
-			return info.routes
+// fetchRoutes returns the first usable cluster map that a node sends, or nil. It skips a map with a lower epoch, which
+// comes from a lagging node, and the map of another cluster, which may have taken over an address.
+func (c *Client) fetchRoutes() *routes {
+	for answer := range c.askNodes(c.lifetime) {
+		isOfCluster := answer.err == nil && answer.routes != nil && answer.cluster == c.cluster
+		if isOfCluster && answer.routes.epoch >= c.routes.Load().epoch {
+			return answer.routes
 		}
 	}
 	return nil
 }
 
-// mapSources returns up to maxMapSources nodes to fetch the cluster map from. The order is random, so that clients
-// spread their requests. Nodes that failed recently come last.
+// mapAnswer is the result of [node.fetchClusterInfo] at one address.
+type mapAnswer struct {
+	clusterInfo
+	addr string
+	err  error
+}
+
+// askNodes requests the map from a few nodes, and yields their answers as they arrive. It asks the next node whenever
+// the caller wants another answer, or hedgeDelay has passed without one. Requests that the caller no longer needs run
+// to their end, which keeps their connections usable. All of them end with ctx.
+func (c *Client) askNodes(ctx context.Context) iter.Seq[mapAnswer] {
+	return func(yield func(mapAnswer) bool) {
+		sources := c.mapSources()
+		answers := make(chan mapAnswer, len(sources))
+		for pending := 0; pending > 0 || len(sources) > 0; {
+			var hedge <-chan time.Time
+			if len(sources) > 0 {
+				started := sources[0].startFetch(ctx, answers)
+				sources = sources[1:]
+				if !started {
+					continue
+				}
+				pending++
+				hedge = time.After(hedgeDelay)
+			}
+			select {
+			case answer := <-answers:
+				pending--
+				if !yield(answer) {
+					return
+				}
+			case <-hedge:
+			}
+		}
+	}
+}
+
+// startFetch requests the map in the background, and sends the result to answers, which must have room for it. It
+// returns false instead if the node has yet to answer an earlier request.
+func (n *node) startFetch(ctx context.Context, answers chan<- mapAnswer) bool {
+	wasFetching := n.fetching.Swap(true)
+	if wasFetching {
+		return false
+	}
+	go func() {
+		info, err := n.fetchClusterInfo(ctx)
+		n.fetching.Store(false)
+		answers <- mapAnswer{info, n.addr, err}
+	}()
+	return true
+}
+
+// mapSources returns the nodes to fetch the cluster map from, the healthiest first. Configured addresses that are not
+// in the map are always among them: a DNS name may lead to new nodes when all those of the map are gone.
 func (c *Client) mapSources() []*node {
-	var good, bad []*node
-	for _, addr := range c.knownAddrs() {
-		n := c.node(addr)
-		if n.failedRecently() {
-			bad = append(bad, n)
-		} else {
-			good = append(good, n)
-		}
+	var inMap []string
+	if known := c.routes.Load(); known != nil {
+		inMap = known.addrs
 	}
-	for _, list := range [][]*node{good, bad} {
-		for i := len(list) - 1; i > 0; i-- {
-			j := c.random.below(i + 1)
-			list[i], list[j] = list[j], list[i]
-		}
+	others := slices.DeleteFunc(slices.Clone(c.config.Addresses), func(addr string) bool {
+		_, found := slices.BinarySearch(inMap, addr)
+		return found
+	})
+	sources := append(c.sampleNodes(inMap), c.sampleNodes(others)...)
+	sortByRank(sources)
+	return sources
+}
+
+// sampleNodes returns the maxMapSources healthiest nodes among addrs. Equals are chosen at random, so that clients
+// spread their requests.
+func (c *Client) sampleNodes(addrs []string) []*node {
+	nodes := make([]*node, len(addrs))
+	for i, addr := range addrs {
+		j := c.random.below(i + 1)
+		nodes[i] = nodes[j]
+		nodes[j] = c.node(addr)
 	}
-	all := append(good, bad...)
-	return all[:min(len(all), maxMapSources)]
+	sortByRank(nodes)
+	return nodes[:min(len(nodes), maxMapSources)]
+}
+
+func sortByRank(nodes []*node) {
+	slices.SortStableFunc(nodes, func(a, b *node) int { return cmp.Compare(a.health.rank(), b.health.rank()) })
 }
 
 // recordLeader applies a MOVED redirect to the routes, so that later calls go straight to the new leader at addr.

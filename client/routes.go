@@ -11,8 +11,6 @@ type routes struct {
 	epoch  katakv.Epoch
 	ranges []SlotRange // ascending, covering every slot
 	addrs  []string    // of every node, ascending
-	// fetched counts the maps fetched from nodes; changes by redirects do not count.
-	fetched int
 }
 
 func newRoutes(epoch katakv.Epoch, ranges []SlotRange) *routes {

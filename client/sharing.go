@@ -245,7 +245,6 @@ func (n *node) exchange(batch []*sharedCalls) {
 	defer cancel()
 	conn, err := n.take(ctx, timeout, batch[0].reliable, false)
 	if err != nil {
-		n.markFailed()
 		for _, s := range batch {
 			for i := range s.answers {
 				s.answers[i].err = err
