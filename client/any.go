@@ -1,8 +1,10 @@
 package client
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/katakv/katakv/internal/base/slot"
 )
@@ -13,6 +15,8 @@ var alternatives = map[string]string{
 	"kata|with": "choose with With", "kata|in": "choose with Database", "kata|order": "use Transact for order",
 	"multi": "use Transact", "exec": "use Transact", "discard": "use Transact",
 	"watch": "use Transact", "unwatch": "use Transact", "kata|watch": "use Transact",
+	"select": "choose with Database", "auth": "set User and Password in the Config",
+	"kata|crossslot": "use Transact, or plain ports",
 }
 
 // anyCall builds the call for a command that the user passes to Do. The embedded command table says whether the command
@@ -37,18 +41,17 @@ func anyCall(args []any) (*call, error) {
 		k.writes = !known
 		return k, nil
 	}
-	name := info.name
-	if info.stateful {
-		hint := alternatives[name]
-		if hint != "" {
-			hint = ": " + hint
+	// Look past prefixes such as KATA ONCE, which also accepts EXEC.
+	inner, _ := innerCommand(k.args)
+	for _, c := range []*commandInfo{info, inner} {
+		if c != nil && c.stateful {
+			return nil, connectionStateError(c)
 		}
-		return nil, fmt.Errorf("%s changes or reads connection state, but calls share connections%s", k.name(), hint)
 	}
 	k.writes = info.writes
-	k.hasKataOnce = name == "kata|once"
-	// Look past prefixes such as KATA ONCE: an error from a script does not prove that nothing was written.
-	if inner, _ := innerCommand(k.args); inner != nil {
+	k.hasKataOnce = info.name == "kata|once"
+	// An error from a script does not prove that nothing was written.
+	if inner != nil {
 		k.script = inner.script && inner.writes
 	}
 	k.wait = blockingOf(k.args)
@@ -57,6 +60,13 @@ func anyCall(args []any) (*call, error) {
 		k.onKeys, k.key, k.slot = true, key, int(slot.Of(key))
 	}
 	return k, nil
+}
+
+// connectionStateError returns the error for a command on the state of one connection.
+func connectionStateError(c *commandInfo) error {
+	name := strings.ToUpper(strings.ReplaceAll(c.name, "|", " "))
+	hint := cmp.Or(alternatives[c.name], "use a connection of your own, from Dial")
+	return fmt.Errorf("%s changes or reads connection state, but calls share connections: %s", name, hint)
 }
 
 // argument converts an argument to the bytes that are sent.

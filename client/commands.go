@@ -153,7 +153,8 @@ func (c Commands) Run(ctx context.Context, b *Batch) error {
 // Do executes any command on keys, or one about the store that any node can answer. Arguments are strings, []byte,
 // integers or floats. Commands on keys are sent to the right node and retried as by the other methods; with cluster
 // ports all keys of one command must have one hash tag. Blocking commands, such as BLPOP, wait as [Commands.BLPop]
-// does. Commands that change the connection are refused, because connections are shared.
+// does. Commands that change or report the state of a connection, such as MULTI, SUBSCRIBE or CLIENT REPLY, are
+// refused, because connections are shared. Send those on a [Conn].
 func (c Commands) Do(ctx context.Context, args ...any) (Value, error) {
 	k, err := anyCall(args)
 	if err != nil {

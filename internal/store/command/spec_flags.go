@@ -77,9 +77,6 @@ const (
 	// SpecRunsWhenParsed marks a command that only uses settings of the connection which apply to other commands as
 	// those are parsed. It may run before earlier commands of its pipeline, and does not block.
 	SpecRunsWhenParsed
-	// SpecStateful marks a command that the Go client refuses, because it changes or reports the state of one
-	// connection.
-	SpecStateful
 	// SpecOpaque marks a container that is a single command in Redis's table, and so has its own flags in COMMAND INFO.
 	SpecOpaque
 	// SpecWhilePaused marks a command that CLIENT PAUSE does not hold back: it ends the pause, or is the health check

@@ -5,16 +5,16 @@ import "github.com/katakv/katakv/internal/store/command"
 // clientSpecs are the subcommands of CLIENT.
 func clientSpecs() []*command.Spec {
 	return []*command.Spec{
-		command.ServerSpec("id", 2, connectionFlags|command.SpecStateful, "", "5.0.0", "O(1)",
+		command.ServerSpec("id", 2, connectionFlags, "", "5.0.0", "O(1)",
 			"Returns the connection's id").With(command.Spec{ACL: "@slow @connection", Info: "-fast"}),
-		command.ServerSpec("getname", 2, connectionFlags|command.SpecStateful, "", "2.6.9", "O(1)",
+		command.ServerSpec("getname", 2, connectionFlags, "", "2.6.9", "O(1)",
 			"Returns the connection's name").With(command.Spec{ACL: "@slow @connection", Info: "-fast"}),
-		command.ServerSpec("setname", 3, connectionFlags|command.SpecStateful, "connection-name", "2.6.9", "O(1)",
+		command.ServerSpec("setname", 3, connectionFlags, "connection-name", "2.6.9", "O(1)",
 			"Names the connection").
 			With(command.Spec{
 				ACL: "@slow @connection", Tips: "request_policy:all_nodes response_policy:all_succeeded", Info: "-fast",
 			}),
-		command.ServerSpec("setinfo", 4, connectionFlags|command.SpecStateful|command.SpecEndsBatch,
+		command.ServerSpec("setinfo", 4, connectionFlags|command.SpecEndsBatch,
 			"LIB-NAME libname | LIB-VER libver",
 			"7.2.0", "O(1)", "Sets the name or version of the client library").
 			With(command.Spec{
@@ -26,7 +26,7 @@ func clientSpecs() []*command.Spec {
 			Name: "import-source", Arity: 3,
 			Refusal: "there is no import mode that suspends expiry; use `katakv import`",
 		},
-		command.ServerSpec("info", 2, anyState|command.SpecStateful|command.SpecEndsBatch,
+		command.ServerSpec("info", 2, anyState|command.SpecEndsBatch,
 			"", "6.2.0", "O(1)", "Describes the connection").
 			With(command.Spec{Tips: "nondeterministic_output"}),
 		command.ServerSpec("list", -2, observing,

@@ -5,13 +5,13 @@ import "github.com/katakv/katakv/internal/store/command"
 // The commands that describe the cluster to its clients.
 var _ = clusterCommands.Add(
 	command.ContainerSpec("cluster", anyState, "3.0.0", "Groups the commands for the cluster", clusterSubcommands()...),
-	command.ServerSpec("readonly", 1, connectionFlags|command.SpecStateful|command.SpecEndsBatch, "", "3.0.0", "O(1)",
+	command.ServerSpec("readonly", 1, connectionFlags|command.SpecEndsBatch, "", "3.0.0", "O(1)",
 		"Lets the connection read slots that the node only follows, as fresh as at the leader unless "+
 			"KATA CONSISTENCY says otherwise").With(command.Spec{ACL: "@fast @connection"}),
-	command.ServerSpec("readwrite", 1, connectionFlags|command.SpecStateful|command.SpecEndsBatch,
+	command.ServerSpec("readwrite", 1, connectionFlags|command.SpecEndsBatch,
 		"", "3.0.0", "O(1)", "Undoes READONLY").
 		With(command.Spec{ACL: "@fast @connection"}),
-	command.ServerSpec("asking", 1, connectionFlags|command.SpecStateful, "", "3.0.0", "O(1)",
+	command.ServerSpec("asking", 1, connectionFlags, "", "3.0.0", "O(1)",
 		"Has no effect; no node ever answers ASK").With(command.Spec{ACL: "@fast @connection"}))
 
 // clusterSubcommands returns the rows for the subcommands of CLUSTER: those that describe the topology to clients, and

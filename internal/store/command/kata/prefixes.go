@@ -86,7 +86,7 @@ func ParseIn(args [][]byte) (database uint8, spec *command.Spec, rest [][]byte, 
 
 var _ = Commands.Add(&command.Spec{
 	Name: "kata|in", Syntax: "database command [argument ...]", Arity: -4, FirstKey: inFirstKey, LastKey: inFirstKey,
-	Step: 1, CommandAt: inCommandAt, Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecStateful,
+	Step: 1, CommandAt: inCommandAt, Flags: command.SpecWrite | command.SpecDenyOOM,
 	Since: sinceRedis, Complexity: "that of the command", ParseInner: parseIn,
 	Summary: "Executes one command in a database, 0 to 15, on either port; one on a whole database is about all of it",
 })
@@ -191,7 +191,7 @@ func ParseWith(args [][]byte) (With, *katakv.Error) {
 var _ = Commands.Add(&command.Spec{
 	Name: "kata|with", Syntax: "consistency token command [argument ...]", Arity: -6, FirstKey: withFirstKey,
 	LastKey: withFirstKey, Step: 1, CommandAt: withCommandAt,
-	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecStateful, Since: sinceRedis,
+	Flags: command.SpecWrite | command.SpecDenyOOM, Since: sinceRedis,
 	Complexity: "that of the command", ParseInner: parseWith,
 	Summary: "Executes one command with a consistency level and an optional session token, and reports how it was " +
 		"served",
