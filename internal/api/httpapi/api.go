@@ -48,7 +48,7 @@ func Routes() []string {
 
 type endpoint struct{ method, path string }
 
-// endpoints are the requests without a key in their path.
+// endpoints are the requests without a key in their path. HEAD works wherever GET does.
 var endpoints = map[endpoint]func(*exchange) *Problem{
 	{http.MethodGet, Path}:         (*exchange).list,
 	{http.MethodPost, Path}:        (*exchange).transact,
@@ -172,19 +172,26 @@ func (a *API) readDeadline(more bool) time.Time {
 // JSON document named in the URL. It returns the error to answer with, or nil if the handler has responded.
 func (a *API) route(w http.ResponseWriter, r *http.Request) *Problem {
 	path := r.URL.EscapedPath()
-	switch serve := endpoints[endpoint{r.Method, path}]; {
+	method := r.Method
+	if method == http.MethodHead {
+		method = http.MethodGet
+	}
+	switch serve := endpoints[endpoint{method, path}]; {
 	case serve != nil:
+		if r.Method == http.MethodHead {
+			w = headWriter{w}
+		}
 		x, problem := a.newExchange(w, r)
 		if problem != nil {
 			return problem
 		}
 		return serve(x)
 	case path == ChangesPath, path == ActivityPath, path == indexesPath, path == indexPath:
-		return wrongMethod(w, "GET")
+		return wrongMethod(w, "GET, HEAD")
 	case path == searchPath:
 		return wrongMethod(w, "POST")
 	case path == Path:
-		return wrongMethod(w, "GET, POST, DELETE")
+		return wrongMethod(w, "GET, HEAD, POST, DELETE")
 	}
 	base, methods, allowed := Path, keyMethods, "GET, HEAD, PUT, DELETE"
 	if strings.HasPrefix(path, DocumentsPath) {

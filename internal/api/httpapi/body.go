@@ -6,6 +6,7 @@ import (
 	"mime"
 	"net/http"
 	"regexp"
+	"strings"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
@@ -50,6 +51,9 @@ func (x *exchange) readRawValue(held *share) ([]byte, *Problem) {
 // which the caller must release when the value is no longer needed.
 func (a *API) readBody(w http.ResponseWriter, r *http.Request, limit int, held *share) ([]byte, *Problem) {
 	if problem := RefuseForm(r); problem != nil {
+		return nil, problem
+	}
+	if problem := refuseEncoding(w, r); problem != nil {
 		return nil, problem
 	}
 	declared := limit
@@ -105,6 +109,19 @@ func RefuseForm(r *http.Request) *Problem {
 	return problemOf(katakv.Errorf(katakv.CodeInvalid,
 		"multipart bodies are not supported (%s): send the raw file, "+
 			"with curl's -T FILE or --data-binary @FILE instead of -F", kind))
+}
+
+// refuseEncoding refuses a body that has a content coding, such as gzip. "identity" means that it has none.
+func refuseEncoding(w http.ResponseWriter, r *http.Request) *Problem {
+	for coding := range strings.SplitSeq(strings.Join(r.Header.Values("Content-Encoding"), ","), ",") {
+		coding = strings.TrimSpace(coding)
+		if coding != "" && !strings.EqualFold(coding, "identity") {
+			w.Header().Set("Accept-Encoding", "identity")
+			return NewProblem(http.StatusUnsupportedMediaType, katakv.CodeUnsupported.String(),
+				"Content-Encoding is not supported: send the body without encoding")
+		}
+	}
+	return nil
 }
 
 // bodyFailed converts an error from reading a request body into the response: too large, timed out, or invalid.

@@ -68,10 +68,10 @@ func (x *exchange) deletionParameters() (rangeParameters, *katakv.Error) {
 	if err != nil {
 		return nil, err
 	}
-	condition, err := conditionOf(x.r.Header, true)
+	conditions, err := writePreconditionsOf(x.r.Header)
 	level := x.topology.Map.FeatureLevel
 	switch {
-	case err != nil || !condition.Always():
+	case err != nil || conditions.match.given || conditions.noneMatch.given:
 		return nil, katakv.Errorf(katakv.CodeInvalid, "the deletion of a range takes no condition: omit the If- header")
 	case x.r.ContentLength != 0:
 		return nil, katakv.Errorf(katakv.CodeInvalid, "the deletion of a range takes no body: put the range in the URL")

@@ -1,7 +1,7 @@
 // Package httpapi is the key-value store over HTTP, for curl and programs without a Redis client:
 //
 //	PUT    /v1/kv/{key}   stores the body; ETag in the answer is the revision
-//	GET    /v1/kv/{key}   the value; also HEAD
+//	GET    /v1/kv/{key}   the value; HEAD works wherever GET does
 //	DELETE /v1/kv/{key}
 //	       /v1/json/{key}?path=           the same methods and PATCH, for a JSON document
 //	GET    /v1/kv?prefix=&from=&to=       lists a range of records, in key order

@@ -58,7 +58,7 @@ func FuzzTarget(f *testing.F) {
 	})
 }
 
-// FuzzConditions takes any header. What is accepted is one condition, and a write with it is well formed.
+// FuzzConditions takes any header. The shard's condition for it is well formed, and no weaker than the headers.
 func FuzzConditions(f *testing.F) {
 	for _, tag := range []string{"", "*", `"4711-0"`, `W/"4711-0"`, `"4711-0", "4712-0"`, `"x"`, `""`, `"`, `"8796093022207-1048575"`, "4711-0"} {
 		f.Add(tag, "", true, false, true)
@@ -73,10 +73,11 @@ func FuzzConditions(f *testing.F) {
 		if hasNoneMatch {
 			h.Add("If-None-Match", noneMatch)
 		}
-		c, refusal := conditionOf(h, !put)
+		p, refusal := writePreconditionsOf(h)
 		if refusal != nil {
 			return
 		}
+		c := p.firstCondition(!put)
 		var op command.Operation
 		if put {
 			op = kata.SetRecord([]byte("k"), nil, c, kata.Expiry{})
@@ -89,7 +90,13 @@ func FuzzConditions(f *testing.F) {
 		if c.Always() != (!hasMatch && !hasNoneMatch) {
 			t.Fatalf("%v: got %+v", h, c)
 		}
-		if c.Revision != 0 && !matchesETag([]string{match}, c.Revision, false) {
+		for _, revision := range []katakv.Revision{0, katakv.NewRevision(4711, 0), c.Revision} {
+			if revision != katakv.MaxRevision && c.Holds(revision) && !p.hold(revision) {
+				t.Fatalf("%v is sent as %+v, which also holds at %v", h, c, revision)
+			}
+		}
+		named := c.Revision == 0 || c.Revision == katakv.MaxRevision || strings.Contains(match, `"`+c.Revision.String()+`"`)
+		if !named {
 			t.Fatalf("%q is accepted as %v, which it does not name", match, c.Revision)
 		}
 	})

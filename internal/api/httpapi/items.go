@@ -23,10 +23,7 @@ const (
 	maxItemsBytes = 1 << 20
 )
 
-var (
-	errItemsOfRead = katakv.Errorf(katakv.CodeInvalid, "%s is only allowed in reads without conditions", paramItems)
-	errOtherType   = katakv.Errorf(katakv.CodeTryAgain, "the key's type changed during the request: retry")
-)
+var errOtherType = katakv.Errorf(katakv.CodeTryAgain, "the key's type changed during the request: retry")
 
 // itemsRange is the range of items that a client asks for.
 type itemsRange struct {
@@ -59,10 +56,6 @@ func errStart(start string) *katakv.Error {
 // items answers GET ?items=N with a page of a collection's elements, as JSON. For a string it returns the length. HEAD
 // reads no items.
 func (x *exchange) items(key []byte) *Problem {
-	h := x.r.Header
-	if len(h.Values("If-Match"))+len(h.Values("If-None-Match")) > 0 {
-		return problemOf(errItemsOfRead)
-	}
 	ask, err := itemsOf(x.r.URL.Query())
 	describe := kata.Describe(key)
 	if err == nil && !x.user.MayRead(key) { // a user who may read the value may also read this
@@ -88,8 +81,12 @@ func (x *exchange) items(key []byte) *Problem {
 	if problem != nil {
 		return problem
 	}
+	conditions := preconditionsOf(x.r.Header)
+	if !conditions.matchHolds(page.record.Revision) {
+		return conditions.failure(page.record.Revision)
+	}
 	page.record.Key = key
-	x.writeItems(page, &held)
+	x.writeItems(page, conditions.noneMatch.matchWeakly(page.record.Revision), &held)
 	return nil
 }
 

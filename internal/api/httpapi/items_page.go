@@ -113,14 +113,20 @@ func textBytes(component *command.Reply) int {
 //	{"field":"apples","value":"3"},
 //	{"fieldBase64":"/w==","value":""}
 //	],"next":"/v1/kv/?items=2&key=cart&start=17"}
-func (x *exchange) writeItems(p *itemsPage, held *share) {
+//
+// If the client has the page already, notModified is set, and the status is 304.
+func (x *exchange) writeItems(p *itemsPage, notModified bool, held *share) {
 	h := x.w.Header()
-	h.Set("ETag", quote(p.record.Revision.String()))
+	setRevision(h, p.record.Revision.String())
 	if p.record.ExpireAt != 0 {
 		h.Set(headerExpires, formatExpires(p.record.ExpireAt))
 	}
-	h.Set("Content-Type", "application/json")
 	h.Set("Cache-Control", "no-store")
+	if notModified {
+		x.w.WriteHeader(http.StatusNotModified)
+		return
+	}
+	h.Set("Content-Type", "application/json")
 	x.w.WriteHeader(http.StatusOK)
 	if x.r.Method == http.MethodHead {
 		return

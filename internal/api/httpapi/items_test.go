@@ -97,7 +97,6 @@ func TestItemsAreRefused(t *testing.T) {
 	for _, query := range []string{"items=0", "items=", "items=-1", "items=1&items=2", "start=1", "items=1&start=-1", "items=1&start=x", "items=1&start=5-0", "items=1&page=2"} {
 		d.ask("GET", "/v1/kv/k?"+query, "").want(t, query, 400, "")
 	}
-	d.ask("GET", "/v1/kv/k?items=1", "", "If-None-Match", `"1-0"`).want(t, "a condition", 400, "without conditions")
 	d.ask("GET", "/v1/kv/k?items=1&consistency=weak", "").want(t, "no level", 400, "bounded <age>")
 	d.ask("PUT", "/v1/kv/k?items=1", "").want(t, "a PUT", 400, "unknown parameter")
 	d.node.before = func(op *command.Operation) *command.Reply {

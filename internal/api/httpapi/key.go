@@ -41,20 +41,20 @@ func (x *exchange) sendRecord(op command.Operation, contentType string) *Problem
 	if err != nil {
 		return problemOf(katakv.Errorf(katakv.CodeInternal, "%v", err))
 	}
-	match, noneMatch := r.Header.Values("If-Match"), r.Header.Values("If-None-Match")
+	conditions := preconditionsOf(r.Header)
 	switch {
-	case len(match) > 0 && !(found && matchesETag(match, record.Revision, false)):
-		return conditionFailed(record.Revision)
+	case !conditions.matchHolds(record.Revision):
+		return conditions.failure(record.Revision)
 	case !found:
 		return absent()
 	}
 	h := w.Header()
-	h.Set("ETag", quote(record.Revision.String()))
+	setRevision(h, record.Revision.String())
 	h.Set("Cache-Control", "no-cache") // caches may store it, but must ask whether it has changed
 	if record.ExpireAt != 0 {
 		h.Set(headerExpires, formatExpires(record.ExpireAt))
 	}
-	if matchesETag(noneMatch, record.Revision, true) {
+	if conditions.noneMatch.matchWeakly(record.Revision) {
 		w.WriteHeader(http.StatusNotModified)
 		return nil
 	}
@@ -81,18 +81,6 @@ func conditionFailed(revision katakv.Revision) *Problem {
 	return p
 }
 
-// unchanged returns the error for a write that had no effect: its condition failed, the key is absent, or else its JSON
-// path matched nothing. revision is the key's current one; zero: the key is absent.
-func unchanged(c kata.Condition, revision katakv.Revision) *Problem {
-	switch {
-	case !c.Holds(revision):
-		return conditionFailed(revision)
-	case revision == 0:
-		return absent()
-	}
-	return NewProblem(http.StatusNotFound, codeNotFound, "the path matches nothing in the document")
-}
-
 // put answers PUT for a key.
 func (x *exchange) put(key []byte) *Problem {
 	return x.storeBody(x.readRawValue, func(value []byte, c kata.Condition, e kata.Expiry) command.Operation {
@@ -105,23 +93,20 @@ func (x *exchange) put(key []byte) *Problem {
 func (x *exchange) storeBody(
 	read func(*share) ([]byte, *Problem), operation func([]byte, kata.Condition, kata.Expiry) command.Operation,
 ) *Problem {
-	condition, idempotent, problem := x.writeOptions(false)
+	conditions, idempotent, problem := x.writeOptions()
 	if problem != nil {
 		return problem
 	}
 	// Check the write without its value first, so that a forbidden request is rejected before its body is read.
 	expiry, err := expiryOf(x.r.URL.Query())
 	if err == nil {
-		err = x.checkAccess(operation(nil, condition, expiry))
+		err = x.checkAccess(operation(nil, conditions.firstCondition(false), expiry))
 	}
 	if err != nil {
 		return problemOf(err)
 	}
-	for _, name := range []string{"Content-Encoding", "Content-Range"} {
-		if x.r.Header.Get(name) != "" {
-			return problemOf(katakv.Errorf(katakv.CodeUnsupported,
-				"%s is not supported: send the complete value without encoding", name))
-		}
+	if x.r.Header.Get("Content-Range") != "" {
+		return problemOf(katakv.Errorf(katakv.CodeInvalid, "Content-Range is not supported: send the complete value"))
 	}
 	held := x.api.newShare()
 	defer held.release()
@@ -129,23 +114,19 @@ func (x *exchange) storeBody(
 	if problem != nil {
 		return problem
 	}
-	op := operation(value, condition, expiry)
 	// The client decides how long the upload takes, and may have lost its permission meanwhile.
-	if err = x.refreshUser(); err == nil {
-		err = x.checkAccess(op)
-	}
+	err = x.refreshUser()
 	if err != nil {
 		return problemOf(err)
 	}
-	change, problem := x.write(op, idempotent)
+	change, problem := x.writeIf(&conditions, idempotent, func(c kata.Condition) command.Operation {
+		return operation(value, c, expiry)
+	})
 	if problem != nil {
 		return problem
 	}
-	if !change.Applied {
-		return unchanged(condition, change.Revision)
-	}
 	if change.Revision != 0 { // otherwise the expiry time was in the past, and there is no record
-		x.w.Header().Set("ETag", quote(change.Revision.String()))
+		setRevision(x.w.Header(), change.Revision.String())
 	}
 	writeJSON(x.w, http.StatusOK, revisionJSON(change))
 	return nil
@@ -167,37 +148,31 @@ func (x *exchange) delete(key []byte) *Problem {
 // remove answers DELETE: it executes the deletion that operation builds from the request's condition, and responds with
 // 204.
 func (x *exchange) remove(operation func(kata.Condition) command.Operation) *Problem {
-	condition, idempotent, problem := x.writeOptions(true)
+	conditions, idempotent, problem := x.writeOptions()
 	if problem != nil {
 		return problem
 	}
-	op := operation(condition)
-	if err := x.checkAccess(op); err != nil {
-		return problemOf(err)
-	}
-	change, problem := x.write(op, idempotent)
-	switch {
-	case problem != nil:
+	change, problem := x.writeIf(&conditions, idempotent, operation)
+	if problem != nil {
 		return problem
-	case !change.Applied:
-		return unchanged(condition, change.Revision)
-	case change.Revision != 0: // only a part of a JSON document was deleted, so the key has a new revision
-		x.w.Header().Set("ETag", quote(change.Revision.String()))
+	}
+	if change.Revision != 0 { // only a part of a JSON document was deleted, so the key has a new revision
+		setRevision(x.w.Header(), change.Revision.String())
 	}
 	x.w.WriteHeader(http.StatusNoContent)
 	return nil
 }
 
-// writeOptions parses the condition and the request id in the headers of a write. deletes is set for DELETE.
-func (x *exchange) writeOptions(deletes bool) (c kata.Condition, idempotent *command.Idempotent, problem *Problem) {
-	c, err := conditionOf(x.r.Header, deletes)
+// writeOptions parses the preconditions and the request id in the headers of a write.
+func (x *exchange) writeOptions() (p preconditions, idempotent *command.Idempotent, problem *Problem) {
+	p, err := writePreconditionsOf(x.r.Header)
 	if err == nil {
 		idempotent, err = requestIDOf(x.r.Header)
 	}
 	if err != nil {
-		return c, nil, problemOf(err)
+		return p, nil, problemOf(err)
 	}
-	return c, idempotent, nil
+	return p, idempotent, nil
 }
 
 // limits returns the limits for keys and values of the cluster.
@@ -207,9 +182,12 @@ func (x *exchange) limits() command.Limits {
 	return limits
 }
 
-// write executes a write under the request id idempotent, which may be nil, and decodes the result. An error says
-// whether the write may have been applied.
+// write executes a write under the request id idempotent, which may be nil, if the user may, and decodes the result. An
+// error says whether the write may have been applied.
 func (x *exchange) write(op command.Operation, idempotent *command.Idempotent) (kata.Change, *Problem) {
+	if err := x.checkAccess(op); err != nil {
+		return kata.Change{}, problemOf(err)
+	}
 	op.Idempotent = idempotent
 	reply := x.executeAndDescribe(op)
 	if reply.Kind == command.ReplyError {

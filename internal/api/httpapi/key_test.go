@@ -137,20 +137,16 @@ func TestConditionsThatAreRefused(t *testing.T) {
 		headers []string
 	}{
 		{"PUT", 400, "in quotes", []string{"If-Match", strings.Trim(tag, `"`)}},
-		{"PUT", 400, "in quotes", []string{"If-Match", "W/" + tag}},
-		{"PUT", 400, "in quotes", []string{"If-Match", tag + ", " + tag}},
-		{"PUT", 400, "in quotes", []string{"If-Match", `"abc"`}},
 		{"PUT", 400, "in quotes", []string{"If-Match", ""}},
+		{"PUT", 400, "in quotes", []string{"If-Match", tag + " " + tag}},
+		{"PUT", 400, "in quotes", []string{"If-Match", "*, " + tag}},
+		{"PUT", 400, "in quotes", []string{"If-None-Match", ""}},
+		{"DELETE", 400, "in quotes", []string{"If-None-Match", strings.Trim(tag, `"`)}},
 		{"PUT", 400, "in quotes", []string{"If-Match", `"` + tag + `"`}},
-		{"PUT", 400, "in quotes", []string{"If-Match", `"0-0"`}},
-		{"PUT", 400, "more than one", []string{"If-Match", tag, "If-Match", tag}},
-		{"PUT", 400, "more than one", []string{"If-Match", tag, "If-None-Match", "*"}},
-		{"PUT", 400, "must be *", []string{"If-None-Match", tag}},
-		{"DELETE", 400, "not supported for DELETE", []string{"If-None-Match", "*"}},
 		{"PUT", 501, "If-Unmodified-Since is not supported", []string{"If-Unmodified-Since", "Sat, 29 Oct 2094 19:43:31 GMT"}},
 		{"DELETE", 501, "If-Unmodified-Since is not supported", []string{"If-Unmodified-Since", ""}},
-		{"PUT", 501, "Content-Encoding", []string{"Content-Encoding", "gzip"}},
-		{"PUT", 501, "Content-Range", []string{"Content-Range", "bytes 0-1/2"}},
+		{"PUT", 415, "Content-Encoding", []string{"Content-Encoding", "gzip"}},
+		{"PUT", 400, "Content-Range", []string{"Content-Range", "bytes 0-1/2"}},
 	} {
 		a := d.ask(c.method, "/v1/kv/k", "changed", c.headers...)
 		a.want(t, c.method+" "+strings.Join(c.headers, " "), c.status, c.words)

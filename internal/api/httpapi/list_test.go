@@ -233,7 +233,7 @@ func TestListingThatIsRefused(t *testing.T) {
 	} {
 		d.ask("GET", "/v1/kv?"+query, "").want(t, clip(query), want.status, want.words)
 	}
-	for _, method := range []string{"PUT", "PATCH", "HEAD"} {
+	for _, method := range []string{"PUT", "PATCH"} {
 		d.ask(method, "/v1/kv", "").want(t, method, 405, "")
 	}
 }

@@ -157,7 +157,7 @@ func TestParametersAreAsDescribed(t *testing.T) {
 			[]string{"Idempotency-Key", "If-Match", "If-None-Match", "Kata-Consistency", "Kata-Journey", "Kata-Session"},
 			[]string{"consistency", "database", "expires", "key", "ttl"},
 		},
-		{key, "DELETE", []string{"Idempotency-Key", "If-Match", "Kata-Consistency", "Kata-Journey", "Kata-Session"}, []string{"consistency", "database", "key"}},
+		{key, "DELETE", []string{"Idempotency-Key", "If-Match", "If-None-Match", "Kata-Consistency", "Kata-Journey", "Kata-Session"}, []string{"consistency", "database", "key"}},
 		{"/v1/kv", "GET", []string{"Kata-Consistency", "Kata-Session"}, []string{"consistency", "database", "format", "from", "limit", "match", "order", "prefix", "reverse", "start", "to", "values"}},
 		{"/v1/kv", "DELETE", []string{"Idempotency-Key", "Kata-Consistency", "Kata-Journey", "Kata-Session"}, []string{"atomic", "consistency", "database", "from", "prefix", "to"}},
 		{"/v1/kv", "POST", []string{"Idempotency-Key", "Kata-Consistency", "Kata-Journey", "Kata-Session"}, []string{"consistency", "database"}},

@@ -75,8 +75,9 @@ func (p *Problem) Write(w http.ResponseWriter) {
 	NoteRefusal(w, p.cause)
 	h := w.Header()
 	h.Del("ETag")
+	h.Del(headerRevision)
 	if p.Revision != "" {
-		h.Set("ETag", quote(p.Revision))
+		setRevision(h, p.Revision)
 	}
 	if p.Status == http.StatusServiceUnavailable {
 		h.Set("Retry-After", retryAfter)

@@ -67,7 +67,7 @@ async function travel(method, options, path = keyPath(key)) {
   }
 }
 
-const revisionOf = (answer) => (answer.headers.get('ETag') ?? '').replaceAll('"', '');
+const revisionOf = (answer) => answer.headers.get('Kata-Revision') ?? '';
 
 // typed returns the key in the form, or nothing if it is not valid.
 function typed() {
