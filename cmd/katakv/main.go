@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime"
 	"syscall"
 	"time"
 )
@@ -21,6 +22,10 @@ const (
 	exitSettings = 78  // a node's settings are wrong, so that a restart would fail, too: EX_CONFIG in sysexits(3)
 	exitAborted  = 130 // a second signal ended the program while it was stopping
 )
+
+// init keeps main on the process's first thread, for daemon.RelaxTimers. Linux sends the signal for a parent's death to
+// that thread, and the signal would be lost if another thread executed the program again.
+func init() { runtime.LockOSThread() }
 
 func main() {
 	ctx := onSignal(func() { os.Exit(exitAborted) })

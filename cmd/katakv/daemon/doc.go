@@ -3,5 +3,6 @@
 //
 // # Concurrency
 //
-// Run blocks until the node has stopped. It tunes the Go runtime, so a process runs one node.
+// Run blocks until the node has stopped. It tunes the Go runtime, so a process runs one node. [RunEmbedded] does
+// not, and may run several times at once.
 package daemon

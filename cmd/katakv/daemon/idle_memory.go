@@ -7,7 +7,6 @@ import (
 	"runtime/debug"
 	"time"
 
-	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node"
 )
@@ -67,8 +66,12 @@ func liveBytes() int64 {
 }
 
 // manageMemory reports the process's memory to the node's account, and starts the goroutines that adapt it to the
-// node's load. They end with ctx.
-func manageMemory(ctx context.Context, n *node.Node, memory *config.Memory) {
+// node's load. They end with ctx. It does nothing for an embedded node, which does not own the process's memory.
+func manageMemory(ctx context.Context, n *node.Node, cfg *Config) {
+	if cfg.embedded {
+		return
+	}
+	memory := cfg.Memory()
 	afterCollection(func() { n.ObserveMemory(int(accountedBytes(liveBytes()))) })
 	go releaseIdleMemory(ctx, n, memory.Small)
 	if !memory.Small { // the program would take most of the page cache

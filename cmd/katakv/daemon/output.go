@@ -27,6 +27,16 @@ type Output struct {
 // Sentinel watchdog, or zero.
 func NewOutput(stdout, stderr io.Writer, cfg *config.Config, watchdogFD uint) *Output {
 	signal.Ignore(syscall.SIGPIPE) // by default, a broken pipe on descriptor 1 or 2 ends a Go program
+	o := newOutput(stdout, stderr, cfg)
+	log.SetOutput(o.Stderr) // for libraries
+	if watchdogFD != 0 {
+		o.deadlines = logqueue.New(os.NewFile(uintptr(watchdogFD), "watchdog"), nil)
+	}
+	return o
+}
+
+// newOutput is the part of [NewOutput] that changes nothing in the process.
+func newOutput(stdout, stderr io.Writer, cfg *config.Config) *Output {
 	o := &Output{Stdout: logqueue.New(stdout, nil), deadlines: io.Discard}
 	o.Stderr = logqueue.New(stderr, func(dropped uint64) []byte {
 		var line bytes.Buffer
@@ -36,10 +46,6 @@ func NewOutput(stdout, stderr io.Writer, cfg *config.Config, watchdogFD uint) *O
 	})
 	o.level.Set(cfg.LogLevel)
 	o.Logger = newLogger(cfg, &o.level, o.Stderr)
-	log.SetOutput(o.Stderr) // for libraries
-	if watchdogFD != 0 {
-		o.deadlines = logqueue.New(os.NewFile(uintptr(watchdogFD), "watchdog"), nil)
-	}
 	return o
 }
 

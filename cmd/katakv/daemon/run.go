@@ -40,8 +40,16 @@ type Config struct {
 	// AsValkey is set if the program was started as valkey-server.
 	AsValkey bool
 
+	embedded    bool   // the process belongs to another program: see RunEmbedded
 	reportReady func() // to systemd
 	startup     membership.Startup
+}
+
+// reportStopping notifies systemd, unless its service is another program.
+func (c *Config) reportStopping(logger *slog.Logger) {
+	if !c.embedded {
+		notify(notifyStopping, logger)
+	}
 }
 
 func (c *Config) reportAnswering() {
@@ -179,7 +187,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 		cfg.reportAnswering() // the process that launched a daemon may exit now
 		cfg.reportReady()
 	})
-	manageMemory(ctx, n, &memory)
+	manageMemory(ctx, n, cfg)
 	var group sync.WaitGroup
 	serving, stopTasks := context.WithCancel(ctx)
 	passwords.start(serving, &group, n, logger)
@@ -207,10 +215,10 @@ func awaitStop(ctx context.Context, n *node.Node, plainServer *server.Server, cf
 	select {
 	case <-ctx.Done():
 		logger.Info("stopping")
-		notify(notifyStopping, logger)
+		cfg.reportStopping(logger)
 		return leave(n, plainServer, cfg, logger)
 	case err := <-n.Failed():
-		notify(notifyStopping, logger)
+		cfg.reportStopping(logger)
 		return err
 	}
 }

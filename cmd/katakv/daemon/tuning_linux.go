@@ -4,7 +4,6 @@ package daemon
 
 import (
 	"os"
-	"runtime"
 	"runtime/debug"
 	"syscall"
 
@@ -23,16 +22,14 @@ const (
 	hugePagesStepBytes = 4 << 20
 )
 
-// init keeps main on the process's first thread, for RelaxTimers. Linux sends the signal for a parent's death to that
-// thread, and the signal would be lost if another thread executed the program again.
-func init() { runtime.LockOSThread() }
-
 // RelaxTimers raises Linux's timer slack, the time by which the kernel may delay a wake-up, so that Go's monitor thread
 // (sysmon) wakes less often and uses less CPU time. It then re-executes the program: threads inherit the slack when
 // they start, and those of Go's runtime are already running.
 //
 // A slack other than the default is kept, since the operator has chosen it. That check also keeps the re-executed
 // program from looping. The slack is only an optimization, so errors are ignored.
+//
+// The caller must run on the process's first thread.
 func RelaxTimers() {
 	slack, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
 	if err != nil || slack != defaultSlack {

@@ -22,6 +22,7 @@ var Layers = []string{
 	"internal/testbed",
 	"bench",
 	"cmd",
+	"katakvtest",
 	"examples",
 	"test",
 }
@@ -281,6 +282,8 @@ var Packages = map[string]Rule{
 	"cmd/katakv/contact":  {Goroutines: true},
 
 	"cmd/katasim": {Goroutines: true},
+
+	"katakvtest": {Goroutines: true, TestHelp: true},
 
 	"bench/beyond":            {TestHelp: true},
 	"bench/internal/beyond":   {Goroutines: true, TestHelp: true},
