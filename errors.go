@@ -69,6 +69,9 @@ const (
 	CodeFull
 	// CodeBusy means that a script has held the shard for longer than the setting busy-reply-threshold. Not applied.
 	CodeBusy
+	// CodeRolledBack means that a condition or an operation of a transaction has failed; the message names it. Not
+	// applied.
+	CodeRolledBack
 	codeCount
 )
 
@@ -115,6 +118,7 @@ var codes = [codeCount]struct {
 	CodeClosed:       {"closed", "READONLY", 409},
 	CodeFull:         {"full", "OOM", 507},
 	CodeBusy:         {"busy", "BUSY", 503},
+	CodeRolledBack:   {"rolled-back", "ROLLEDBACK", 409},
 }
 
 // public drops the two high bits, with which nodes refine a code among themselves.

@@ -91,7 +91,7 @@ func (u *User) CheckOperation(op *command.Operation) Decision {
 }
 
 // CheckTransaction decides whether the user's ACL rules allow all commands of a transaction, and returns the first
-// denial. Each watched key is checked as if the user had sent WATCH for it.
+// denial. Each watched key is checked as if the user had sent WATCH for it, or GET if its value is compared.
 func (u *User) CheckTransaction(t *txn.Transaction) Decision {
 	if u.fullAccess {
 		return Decision{}
@@ -102,7 +102,11 @@ func (u *User) CheckTransaction(t *txn.Transaction) Decision {
 		}
 	}
 	for _, w := range t.Watched {
-		if v := u.check(watch, [][]byte{nil, w.Key}); v.Reason != Allowed {
+		spec := watch
+		if w.Predicate.ReadsValue() {
+			spec = get
+		}
+		if v := u.check(spec, [][]byte{nil, w.Key}); v.Reason != Allowed {
 			return v
 		}
 	}

@@ -238,3 +238,18 @@ func TestGuessingIsSlow(t *testing.T) {
 		}
 	})
 }
+
+// A condition on a value would let a user who may only write a key guess its value.
+func TestConditionsOnValuesReadTheKey(t *testing.T) {
+	n := startNode(t, router.Forward, nil)
+	run(t, n.address(), `
+		ACL SETUSER writer on >secret %W~w:* ~app:* +@all => +OK
+		AUTH writer secret => +OK
+		KATA TRANSACTION w:1 ROLLBACK 1 w:1 ABSENT 3 SET w:1 x => [+OK]
+		KATA TRANSACTION w:1 ROLLBACK 1 w:1 PRESENT => []
+		KATA TRANSACTION w:1 ROLLBACK 1 w:1 =x => -NOPERM No permissions to access a key
+		KATA TRANSACTION w:1 ROLLBACK 1 w:1 <=1 => -NOPERM No permissions to access a key
+		KATA SET w:1 y IF !=x => -NOPERM No permissions to access a key
+		KATA DEL w:1 IF =x => -NOPERM No permissions to access a key
+		KATA TRANSACTION app:1 ROLLBACK 1 app:1 !=x => []`)
+}

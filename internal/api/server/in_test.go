@@ -87,6 +87,12 @@ func TestTransactionAsOneCommand(t *testing.T) {
 		{"KATA TRANSACTION a 0 1 PING", "-ERR KATA TRANSACTION takes commands that one shard executes, not 'PING'"},
 		{"KATA TRANSACTION a 0 1 GET", "-ERR wrong number of arguments for 'get' command"},
 		{"KATA TRANSACTION a 1 a x", `-ERR "x" is no revision, which looks like 4711-0`},
+		{"KATA TRANSACTION a 1 a =x", "-ERR KATA TRANSACTION: a condition other than a revision or ABSENT needs ROLLBACK"},
+		{"KATA TRANSACTION a ROLLBACK 1 a >=x", `-ERR >= needs a 64-bit integer, not "x"`},
+		{"KATA TRANSACTION a ROLLBACK 2 a =x a absent", "-ROLLEDBACK condition 2 does not hold"},
+		{"KATA TRANSACTION a rollback 0 3 SET a y 2 INCR a", "-ROLLEDBACK operation 2 failed (invalid): value is not an integer or out of range"},
+		{"KATA TRANSACTION a ROLLBACK 0 3 SET a y 4 SET a y SIDEWAYS", "-ROLLEDBACK operation 2 failed (invalid): syntax error"},
+		{"KATA TRANSACTION a ROLLBACK 1 a =x 2 GET a", `["x"]`},
 	})
 }
 
@@ -94,7 +100,10 @@ func TestTransactionAsOneCommand(t *testing.T) {
 func TestOptionsHaveLevels(t *testing.T) {
 	n := startNode(t, router.Forward, func(_ *server.Config, b *fakeBackend) { b.topo.Map.FeatureLevel = 16 })
 	c := connect(t, n.address())
-	for _, line := range []string{"BF.INSERT a ITEM x", "KATA TRANSACTION a 0 4 BF.INSERT a ITEM x"} {
+	for _, line := range []string{
+		"BF.INSERT a ITEM x", "KATA TRANSACTION a 0 4 BF.INSERT a ITEM x",
+		"KATA TRANSACTION a ROLLBACK 0 2 INCR a", "KATA SET a x IF =y", "KATA DEL a IF >=1",
+	} {
 		if got := c.do(strings.Fields(line)...); !strings.Contains(got, "needs feature level 17, but the cluster is at 16") {
 			t.Errorf("%s: got %s", line, got)
 		}

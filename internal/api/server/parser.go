@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/account"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -112,6 +113,9 @@ func (l *commandLimits) checkOperation(op *command.Operation, topology *router.T
 // checkTransaction checks the commands and watched keys of KATA TRANSACTION against the size limits and the cluster's
 // feature level.
 func (l *commandLimits) checkTransaction(t *txn.Transaction, topology *router.Topology) *katakv.Error {
+	if level := topology.Map.FeatureLevel; t.RollsBack && level < feature.Rollbacks {
+		return command.FeatureLevelError("a transaction with rollback", feature.Rollbacks, level)
+	}
 	bytes := 0
 	for i := range t.Commands {
 		if err := l.checkOperation(&t.Commands[i], topology); err != nil {

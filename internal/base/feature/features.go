@@ -39,4 +39,9 @@ const (
 	KeyRanges katakv.FeatureLevel = 17
 	// WaitTickets lets a node hold the places of its blocked clients at the leaders of their keys.
 	WaitTickets katakv.FeatureLevel = 17
+	// Rollbacks lets a transaction roll back if one of its commands fails. An older node could decode neither such a
+	// transaction nor its error.
+	Rollbacks katakv.FeatureLevel = 17
+	// ValueConditions lets the condition of a write compare the key's value. An older leader would reject it.
+	ValueConditions katakv.FeatureLevel = 17
 )

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/rollback"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 )
@@ -122,7 +123,7 @@ func (c *Coordinator) sendPrepares(t *Transaction) {
 		s := &t.shares[i]
 		p := txn.Participant{
 			Transaction: a.id, Slot: s.slot, Repeats: priority, Primary: slots[0], Idempotent: t.Idempotent,
-			ScriptRules: rules, Watched: s.watched, Commands: s.commands,
+			Digest: t.digest, ScriptRules: rules, Watched: s.watched, Commands: s.commands,
 		}
 		if i == 0 {
 			// The list is logged with the primary's prepare. From it, a takeover learns which prepares must exist for
@@ -184,6 +185,10 @@ type votes struct {
 	// request id, and executed are those that have logged their prepare in this attempt.
 	recalled, executed int
 	err                *katakv.Error
+	// rolledBack counts the participants in which a condition or a command has failed. failure is the first of those in
+	// the order of the transaction.
+	rolledBack int
+	failure    rollback.Reason
 	// released is set if a shard has rejected the request id, because the client has already sent a later request.
 	released bool
 	// locked are the answers that name a key which another transaction has locked.
@@ -200,7 +205,14 @@ func (a *attempt) count(replies []command.Reply) (v votes) {
 		p, reply := &a.participants[i], &replies[i]
 		answer, malformed := txn.DecodeParticipantAnswer(reply)
 		p.replies = answer.Replies
+		reason, rolledBack := rollback.Of(reply.Err)
 		switch {
+		case rolledBack:
+			if v.rolledBack == 0 || reason.Precedes(v.failure) {
+				v.failure = reason
+			}
+			p.state = participantAbsent
+			v.rolledBack++
 		case reply.Kind == command.ReplyError && reply.Err.Code.Outcome() == katakv.OutcomeNotApplied:
 			// A participant is absent only if the answer proves that its prepare is not logged; it is never sent again.
 			// After a timeout or a lost leader it is in doubt: counted as absent, it would let the client hear "not
@@ -263,7 +275,7 @@ func (c *Coordinator) judge(a *attempt, replies []command.Reply) {
 	case t == nil:
 	case len(t.Members) > 0:
 		c.blame(t.Members, a, replies)
-	case v.err != nil:
+	case v.err != nil || v.rolledBack > 0:
 		c.blame(t.Merged, a, replies)
 	}
 	switch {
@@ -293,7 +305,8 @@ func (c *Coordinator) judge(a *attempt, replies []command.Reply) {
 }
 
 // judgeAbsent answers or retries a transaction whose attempt cannot commit, because some participant will never log its
-// prepare. The votes give the reason: a known request id, a changed watched key, an error, or a lock conflict.
+// prepare. The votes give the reason: a known request id, a changed watched key, an error, a rollback, or a lock
+// conflict.
 func (c *Coordinator) judgeAbsent(t *Transaction, a *attempt, v votes) {
 	if v.released {
 		c.fail(t, command.ErrReleasedRequest)
@@ -320,8 +333,12 @@ func (c *Coordinator) judgeAbsent(t *Transaction, a *attempt, v votes) {
 		c.answer(t)
 	case v.err != nil:
 		c.refused(t, v.err)
-	// Every refusal names the priority of a lock, so the next attempt can exceed it and wait for that lock.
-	case v.outranked == v.absent:
+	// A rollback counts only once all shards have run their participants. One that has not may have an earlier failure,
+	// such as the stale revision that explains this one, or the reply of an attempt that has committed.
+	case v.rolledBack == v.absent && v.doubtful == 0:
+		c.refused(t, v.failure.Err())
+	// Every other refusal names the priority of a lock, so the next attempt can exceed it and wait for that lock.
+	case v.outranked > 0 && v.outranked+v.rolledBack == v.absent:
 		c.lostTo(t, v.highest)
 	default:
 		c.repeat(t)

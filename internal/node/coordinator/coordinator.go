@@ -45,6 +45,8 @@ type Transaction struct {
 	shares  []share  // of the latest attempt
 	attempt *attempt // the one under way; nil: the next one waits until repeatAt
 	repeats uint64
+	// digest is [txn.Participant.Digest].
+	digest uint64
 	// since is when the deadlines were set, and contended is set once the transaction has waited for another.
 	since     time.Duration
 	contended bool
@@ -186,6 +188,9 @@ func (c *Coordinator) SetTime(now, boot time.Duration) { c.now, c.boot = now, bo
 // Start accepts a transaction. self is the id of this node.
 func (c *Coordinator) Start(self katakv.NodeID, t *Transaction) {
 	c.self, t.since = self, c.now
+	if t.Idempotent != nil {
+		t.digest = txn.Digest(t.Commands, t.Watched)
+	}
 	t.replaceMSetNX()
 	c.admit(t)
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/rollback"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
@@ -78,7 +79,7 @@ func (sh *share) add(p fragment, op command.Operation) {
 
 // divide splits the commands and watched keys of a transaction into one share for each shard. The share of the first
 // key comes first, and becomes the primary participant. A command with keys in several slots and invalid arguments is
-// in no share: as in Redis, it returns an error, and the other commands are executed.
+// in no share: as in Redis, it returns an error, and the other commands are executed, unless it has an ordinal.
 func divide(t *Transaction, homeOf func(katakv.Slot) katakv.Slot) ([]share, *katakv.Error) {
 	s := shares{at: make(map[katakv.Slot]int), homeOf: homeOf}
 	for i := range t.Commands {
@@ -96,6 +97,9 @@ func divide(t *Transaction, homeOf func(katakv.Slot) katakv.Slot) ([]share, *kat
 		case op.OneSlot():
 			s.of(op.Slot()).add(fragment{command: i}, *op)
 		case op.CheckOptions() != nil: // join creates its error reply
+			if op.Ordinal != 0 {
+				return nil, rollback.Reason{Operation: int(op.Ordinal), Cause: op.CheckOptions()}.Err()
+			}
 		case op.Spec.Join == command.JoinNone:
 			return nil, katakv.Errorf(katakv.CodeCrossSlot,
 				"the keys of '%s' must be in one slot: give them the same hash tag", op.Spec.FullName())

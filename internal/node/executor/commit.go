@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/rollback"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/scripting"
@@ -47,8 +48,9 @@ func (l *Lane) finish(o *workspace.Outcome) {
 	probes := l.admissionProbes(o)
 	for _, m := range l.members {
 		// The reply is stored by the same transaction as the writes. Stored separately, it could be missing after a
-		// commit, and a retry would execute the member again.
-		if m.id != nil && m.result.Err == nil {
+		// commit, and a retry would execute the member again. A rollback is stored so that no delayed attempt commits.
+		isFinal := m.result.Err == nil || rollback.Is(m.result.Err)
+		if m.id != nil && isFinal {
 			o.Writes = append(o.Writes, m.id.remember(&m.result))
 		}
 	}

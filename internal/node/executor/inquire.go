@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/rollback"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
@@ -50,17 +51,24 @@ func (id *requestID) equal(other *requestID) bool {
 // remember returns the operation that stores a result.
 func (id *requestID) remember(result *workspace.Result) command.Operation {
 	r := id.Remembered
-	if r.Reply = transactionReply(result); id.single {
+	switch {
+	case result.Err != nil:
+		r.Reply = command.ErrorReply(result.Err)
+	case id.single:
 		r.Reply = result.Replies[0]
+	default:
+		r.Reply = transactionReply(result)
 	}
 	return inDatabase(id.home.DB, txn.Remember([]byte(id.home.Key), &r))
 }
 
 // recalled converts the reply that a shard has stored under the request id back into a result, for a retried request. A
 // transaction's reply is stored as EXEC returns it: nil if a watched key had changed, and otherwise one element for
-// each command.
+// each command. That of a rollback is its error.
 func (id *requestID) recalled(reply *command.Reply, commands int) workspace.Result {
 	switch {
+	case rollback.Is(reply.Err):
+		return workspace.Result{Err: reply.Err}
 	case id.single:
 		return workspace.Result{Replies: []command.Reply{*reply}}
 	case reply.Kind == command.ReplyNil:

@@ -129,6 +129,9 @@ func newMember(batch router.Batch, done func(), topology *router.Topology, now t
 	if t := txn.Of(&m.Commands[0]); t != nil {
 		m.unpack(t)
 	}
+	if m.id != nil {
+		m.id.Digest = txn.Digest(m.Commands, m.Watched)
+	}
 	return m
 }
 

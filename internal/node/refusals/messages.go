@@ -5,6 +5,7 @@ import (
 	"unicode"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/rollback"
 )
 
 const (
@@ -48,6 +49,9 @@ func Is(err *katakv.Error) bool { return messageOf(err) != "" }
 
 // messageOf returns the limit and the remedy of a refusal, or "" for any other error.
 func messageOf(err *katakv.Error) string {
+	if reason, ok := rollback.Of(err); ok && reason.Cause != nil {
+		err = reason.Cause
+	}
 	for _, r := range reworded {
 		if err.Code == r.code && strings.HasPrefix(err.Message, r.prefix) {
 			return r.message

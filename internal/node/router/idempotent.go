@@ -50,7 +50,8 @@ func (g *group) hideRefusals(replies []command.Reply) {
 		}
 		switch subcode.Public(replies[i].Err.Code) {
 		case katakv.CodeInvalid, katakv.CodeWrongType, katakv.CodeTooLarge, katakv.CodeReused, katakv.CodeKeyExists,
-			katakv.CodeDamagedValue, katakv.CodeNoGroup, katakv.CodeGroupExists, katakv.CodeNoScript:
+			katakv.CodeDamagedValue, katakv.CodeNoGroup, katakv.CodeGroupExists, katakv.CodeNoScript,
+			katakv.CodeRolledBack:
 		default:
 			replies[i].Err = g.unknownOutcome(replies[i].Err)
 		}

@@ -46,6 +46,9 @@ type Operation struct {
 	// PerShard is set by KATA EACH: each shard may execute its fragment independently, without atomicity. It is not
 	// sent to other nodes.
 	PerShard bool
+	// Ordinal is the position, from 1, of a command in a transaction that rolls back if the command fails. It is zero
+	// for all others, and reaches other nodes only within a [txn.Transaction] or [txn.Participant].
+	Ordinal uint32
 }
 
 // Parse returns the operation of a whole command. args must not be empty; the operation aliases it.

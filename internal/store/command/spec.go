@@ -101,6 +101,9 @@ type Spec struct {
 	// DeletedRange is set if the command's key is only a prefix, and returns the keys that it deletes. Transactions and
 	// scripts cannot use such a command, because their conflicts are found by the keys that they name.
 	DeletedRange func(args [][]byte) keyrange.Range
+	// IsConditional reports whether the command writes only under a condition. Its reply is then an array that begins
+	// with 1 or 0. nil means false.
+	IsConditional func(args [][]byte) bool
 	// Declares returns the flags of the script whose source is among the arguments.
 	Declares func(args [][]byte) ScriptFlags
 	// Bookkeeping marks a write that changes no key, only what a shard keeps for cross-shard transactions.

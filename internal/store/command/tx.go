@@ -91,8 +91,8 @@ type Tx interface {
 	// BloomDefaults are the cluster's parameters for new Bloom filters, in an operation that may write.
 	BloomDefaults() placement.BloomDefaults
 
-	// Execute executes the commands of a transaction in order. If one returns an error, the others still take effect.
-	// If one is refused because it reads or returns too much, none takes effect.
+	// Execute executes the commands of a transaction in order. If one returns an error, the others still take effect,
+	// unless it has an [Operation.Ordinal]. If one is refused because it reads or returns too much, none takes effect.
 	Execute(commands []Operation) []Reply
 	// Attempt calls do, which executes commands with run; each sees the effects of those before it. run returns false
 	// if a command was refused because it reads too much. The writes are kept only if do returns counts = true and no

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/rollback"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
@@ -68,7 +69,8 @@ func (e *Evaluator) executeIdempotent(op *command.Operation) command.Reply {
 	if seq.released() {
 		return command.ErrorReply(command.ErrReleasedRequest)
 	}
-	if found && d.state.Clock < known.Until {
+	isVacant := known.RolledBack() && known.YieldsTo(txn.DigestOf(op))
+	if found && d.state.Clock < known.Until && !isVacant {
 		if !known.IsOf(op) {
 			return command.ErrorReply(errOtherRequest)
 		}
@@ -122,8 +124,16 @@ func (e *Evaluator) executeIdempotent(op *command.Operation) command.Reply {
 	if own && !e.requests.hasCapacityFor(&reply) {
 		kept = command.ErrorReply(command.ErrLostReply)
 	}
-	e.requests.store(&seq, op.Idempotent, slotReply(id, layout.Fingerprint(op), &kept))
+	e.requests.store(&seq, op.Idempotent, slotReply(id, fingerprintWith(op, &kept), &kept))
 	return reply
+}
+
+// fingerprintWith returns the fingerprint that is stored with the reply to an operation.
+func fingerprintWith(op *command.Operation, reply *command.Reply) uint64 {
+	if rollback.Is(reply.Err) {
+		return txn.DigestOf(op)
+	}
+	return layout.Fingerprint(op)
 }
 
 // lookUpRequest returns the sequence of an operation's request id, and what is stored about the request. That includes
@@ -203,21 +213,22 @@ var errKnownRequest = katakv.Errorf(katakv.CodeReused, "another attempt has alre
 // retry is not executed again. It returns that reply as the only element of an array, or nil if the request has not
 // been executed. An id that was used for other commands (another fingerprint), or that a later request of its sequence
 // has superseded, yields an error.
-func (it internodeTx) Recall(key, id []byte, fingerprint uint64) command.Reply {
+func (it internodeTx) Recall(key []byte, r *txn.Remembered) command.Reply {
 	t := it.tx
 	s := slot.In(t.database, key)
 	if !t.read.mayUse(s, key) { // a transaction that has locked the key may be about to remember the request
 		return command.Reply{}
 	}
-	seq := t.read.view.sequenceOf(id)
-	known, found := t.read.view.recall(&seq, layout.RequestID{Database: t.database, Slot: s, ID: id})
+	seq := t.read.view.sequenceOf(r.ID)
+	known, found := t.read.view.recall(&seq, layout.RequestID{Database: t.database, Slot: s, ID: r.ID})
+	found = found && !known.YieldsTo(r.Digest)
 	switch {
 	case seq.released():
 		return command.ErrorReply(command.ErrReleasedRequest)
 	// A stored LacksSlots error only says that the shard could not execute the request alone. Nothing was changed then.
 	case !found || known.Reply.LacksSlots():
 		return command.Reply{}
-	case known.Fingerprint != fingerprint:
+	case !known.RolledBack() && known.Fingerprint != r.Fingerprint:
 		return command.ErrorReply(errOtherRequest)
 	}
 	return command.Reply{Kind: command.ReplyArray, Array: []command.Reply{known.Reply}}
@@ -235,13 +246,15 @@ func (it internodeTx) Remember(key []byte, r *txn.Remembered) {
 	d, id := &e.pending, layout.RequestID{Database: t.database, Slot: slot.In(t.database, key), ID: r.ID}
 	seq := t.read.view.sequenceOf(id.ID)
 	known, found := t.read.view.recall(&seq, id)
+	// A stored LacksSlots error only says that the shard has tried the request alone.
+	isVacant := known.Reply.LacksSlots() || known.YieldsTo(r.Digest)
 	// These checks refuse only before the commit. Once a transaction is committed, every participant must apply it,
 	// even if the table has filled up since.
 	if d.trial == nil {
 		switch {
 		case seq.released():
 			t.refuse(errKnownRequest)
-		case found && d.state.Clock < known.Until && !known.Reply.LacksSlots(): // else the shard has tried it alone
+		case found && d.state.Clock < known.Until && !isVacant:
 			t.refuse(errKnownRequest)
 		case !fitsStoredReply(&r.Reply):
 			t.refuse(errLargeReply)
@@ -255,7 +268,11 @@ func (it internodeTx) Remember(key []byte, r *txn.Remembered) {
 	if found {
 		e.requests.forget(id, known.Until)
 	}
-	e.requests.store(&seq, &r.Idempotent, slotReply(id, r.Fingerprint, &r.Reply))
+	fingerprint := r.Fingerprint
+	if rollback.Is(r.Reply.Err) {
+		fingerprint = r.Digest
+	}
+	e.requests.store(&seq, &r.Idempotent, slotReply(id, fingerprint, &r.Reply))
 }
 
 // Fingerprint returns a checksum of commands that take effect together, to detect that a client uses one request id for

@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/scripting"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // replyBytes is the size of a reply without its values, when it is remembered or sent to another node.
@@ -18,7 +19,7 @@ var errLargeTransaction = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.
 // Execute implements [command.Tx]. It executes the commands of a MULTI transaction in order, and returns their replies.
 // As in Redis, an ordinary error of one command does not stop the others. If a command is refused, the whole
 // transaction is refused and rolled back, and the result is nil. The same holds if a transaction that writes hits a
-// limit that Redis does not have.
+// limit that Redis does not have, or if a command with an ordinal fails.
 func (t *tx) Execute(commands []command.Operation) []command.Reply {
 	t.write.allowRollback()
 	for i := range commands {
@@ -76,7 +77,23 @@ func (t *tx) runNested(refusal *katakv.Error, op *command.Operation) (command.Re
 	if t.mode != modeRead {
 		t.write.mustFitSoFar()
 	}
+	// A participant that is being applied is committed already: its trial run has had no failure.
+	if op.Ordinal != 0 && !t.meter.committed() {
+		t.requireSuccess(op, &reply)
+	}
 	return reply, t.refusal == nil
+}
+
+// requireSuccess rolls a transaction back if its command op, which has an ordinal, has failed with a reply.
+func (t *tx) requireSuccess(op *command.Operation, reply *command.Reply) {
+	// That is no failure yet: the node recognizes the error, and repeats the transaction across shards.
+	if reply.LacksSlots() && t.Reach() == command.OwnShard {
+		t.refuse(reply.Err)
+		return
+	}
+	if failure := txn.Failure(int(op.Ordinal), op, reply); failure != nil {
+		t.refuse(failure)
+	}
 }
 
 // Attempt implements [command.Tx]. It runs a script atomically: do executes commands through run, and their writes are

@@ -258,7 +258,8 @@ func sharesOf(p *txn.Participant, wholeFlushes bool) []slotShare {
 
 // recallReplies checks whether a cross-shard transaction with a request id is a retry. If so, it reassembles the
 // participant's answer from the replies that each slot has stored. It refuses the operation if the id was used for
-// other commands or is superseded, or if the request is new and the table of request ids is full.
+// other commands or is superseded, if the request was rolled back, or if it is new and the table of request ids is
+// full.
 func (x *participant) recallReplies(p *txn.Participant) (answer txn.ParticipantAnswer, recalled bool) {
 	seq := x.sequenceOf(p.Idempotent.ID)
 	if seq.released() {
@@ -297,8 +298,11 @@ func (x *participant) recallShares(
 		}
 		r, found := x.recall(seq, layout.RequestID{Slot: share.slot, ID: p.Idempotent.ID})
 		switch {
-		case !found || x.pending.state.Clock >= r.Until:
+		case !found || x.pending.state.Clock >= r.Until, r.YieldsTo(p.Digest):
 			continue
+		case r.RolledBack():
+			x.refuse(r.Reply.Err)
+			return answer, false, false
 		case r.Fingerprint != share.fingerprint:
 			return answer, false, true
 		case r.Reply.Kind == command.ReplyNil:
@@ -338,4 +342,13 @@ func (x *participant) rememberReplies(p *txn.Participant, replies []command.Repl
 	}
 	seq := x.sequenceOf(p.Idempotent.ID)
 	x.requests.store(&seq, p.Idempotent, kept...)
+}
+
+// rememberRollback stores the error of a participant that was rolled back, so that no attempt of the same request can
+// commit. One slot suffices: every attempt needs it, also after a split.
+func (x *participant) rememberRollback(p *txn.Participant, failure *command.Reply) {
+	id := layout.RequestID{Slot: sharesOf(p, true)[0].slot, ID: p.Idempotent.ID}
+	x.requests.discard(id)
+	seq := x.sequenceOf(id.ID)
+	x.requests.store(&seq, p.Idempotent, slotReply(id, p.Digest, failure))
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/rollback"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
@@ -53,6 +54,12 @@ func (it internodeTx) PrepareParticipant(p *txn.Participant) command.Reply {
 		}
 	case t.refusal != nil && t.refusal.Code == katakv.CodeNotLeader: // the coordinator does not know of a split yet
 		t.refusal, answer = nil, txn.ParticipantAnswer{Outcome: txn.ParticipantConflict}
+	case rollback.Is(t.refusal) && p.Idempotent != nil:
+		// The trial's writes are undone already. The error is a reply now, since a refusal would undo its record too.
+		failure := command.ErrorReply(t.refusal)
+		t.refusal = nil
+		e.participant.rememberRollback(p, &failure)
+		return failure
 	}
 	return answer.Reply()
 }
@@ -135,8 +142,8 @@ func (it internodeTx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 }
 
 // executeParticipant executes the commands of a transaction participant, both in the trial run that prepares it and at
-// commit. unchanged is false if a watched key has changed; then no command runs. If a command is refused, there are no
-// replies and t.refusal is set.
+// commit. unchanged is false if a watched key has changed; then no command runs. If a command is refused, or the
+// participant is rolled back, there are no replies and t.refusal is set.
 func (it internodeTx) executeParticipant(p *txn.Participant) (replies []command.Reply, unchanged bool) {
 	t := it.tx
 	t.locks.inParticipant = true
@@ -144,6 +151,12 @@ func (it internodeTx) executeParticipant(p *txn.Participant) (replies []command.
 	for _, w := range p.Watched {
 		t.meter.step()
 		t.database, t.read.last = w.DB, found{}
+		if w.Ordinal != 0 {
+			if !w.Require(t) {
+				return nil, false
+			}
+			continue
+		}
 		if !w.OnlyTime && it.revisionOf(w) != w.Revision || w.Invalidated(t) {
 			return nil, false
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/command/patch"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/logical"
@@ -139,6 +140,12 @@ func (s *Sandbox) Tx() command.Tx { return &s.e.tx }
 func (s *Sandbox) Revision(database uint8, key []byte) katakv.Revision {
 	s.e.tx.read.useDatabase(database)
 	return s.e.tx.read.Find(key).Revision
+}
+
+// Require calls [txn.Watched.Require] during Run.
+func (s *Sandbox) Require(w *txn.WatchedIn) bool {
+	s.e.tx.read.useDatabase(w.DB)
+	return w.Require(&s.e.tx)
 }
 
 // Written reports whether a key was written or deleted since Begin.

@@ -106,12 +106,31 @@ func (s *sequence) accepts(replies []layout.SlotReply) bool {
 	case s.number > s.record.Number || s.record.Bytes() <= maxExtendedBytes:
 		return true
 	}
-	for i := range replies { // an old reply in the record must be replaced: it would hide a new ordinary one
+	return s.replaces(replies) // an old reply in the record would hide a new ordinary one
+}
+
+// replaces reports whether the record has a reply to the same request in the place of one of replies.
+func (s *sequence) replaces(replies []layout.SlotReply) bool {
+	for i := range replies {
 		if _, replaces := s.replies[replyPlace{replies[i].Database, replies[i].Slot}]; replaces {
 			return true
 		}
 	}
 	return false
+}
+
+// repliesBesides returns the replies of a record that are not in the place of one of others.
+func (q *requestTable) repliesBesides(record *layout.Sequence, others []layout.SlotReply) (kept []layout.SlotReply) {
+	taken := make(map[replyPlace]bool, len(others))
+	for i := range others {
+		taken[replyPlace{others[i].Database, others[i].Slot}] = true
+	}
+	q.fail(record.EachReply(func(r layout.SlotReply) {
+		if !taken[replyPlace{r.Database, r.Slot}] {
+			kept = append(kept, r)
+		}
+	}), "read a request sequence")
+	return kept
 }
 
 // advance rewrites the record of a sequence of request ids with the number of the current request, the new watermark,
@@ -123,6 +142,9 @@ func (q *requestTable) advance(s *sequence, retention time.Duration, replies []l
 	// of a sequence at a time, and the watermark rejects late attempts.
 	if old.Number == s.number && d.state.Clock < old.Until {
 		next.Replies = old.Replies
+		if s.replaces(replies) { // the record must not grow with each rollback under one id
+			next.Replies, replies = nil, append(q.repliesBesides(old, replies), replies...)
+		}
 	}
 	if until := q.endOfRetention(retention); !s.found {
 		next.Until = until

@@ -73,6 +73,7 @@ var Packages = map[string]Rule{
 	"internal/testbed/require":   {TestHelp: true},
 	"internal/testbed/resptest":  {TestHelp: true, Goroutines: true},
 	"internal/node/supervisor":   {Goroutines: true},
+	"internal/base/rollback":     {Pure: true},
 	"internal/base/session":      {Pure: true},
 	"internal/base/slot":         {Pure: true},
 	"internal/base/subcode":      {Pure: true},

@@ -98,11 +98,13 @@ func writeDocumentSpec(name string) *command.Spec {
 		Syntax: "key path value [IF revision | IF ABSENT | IF PRESENT] [" + datatype.ExpirySyntax +
 			" | KEEPTTL | PERSIST]",
 		Since: sinceRedis, Complexity: "that of " + strings.ToUpper(name),
-		Exec: writeDocument, Options: syntax.Check(parseWriteDocument),
+		Exec: writeDocument, Options: syntax.Check(parseWriteDocument), IsConditional: afterPathAndValue.exists,
 		Summary: "Runs " + strings.ToUpper(name) + " if the condition holds, and optionally changes the TTL; returns " +
 			"whether it wrote, and the document's revision",
 	}
 }
+
+var errDocumentValue = syntax.Invalidf("a condition cannot compare the value of a document: name its revision")
 
 // parseWriteDocument parses the condition and expiry of KATA JSON.SET and KATA JSON.MERGE. They are the options of KATA
 // SET, except that KEEPTTL is the default, and a final PERSIST removes the TTL.
@@ -114,6 +116,9 @@ func parseWriteDocument(args [][]byte) (setRecordOptions, *katakv.Error) {
 	o, err := parseSetRecord(args[1:]) // the path shifts the options by one
 	if err == nil && persist && (o.keepTTL || o.expiry.Option != nil) {
 		err = syntax.ErrSyntax
+	}
+	if afterPathAndValue.readsValue(args) {
+		err = errDocumentValue
 	}
 	o.keepTTL = !persist && o.expiry.Option == nil
 	return o, err
@@ -155,9 +160,16 @@ func writeDocument(tx command.Tx, args [][]byte) command.Reply {
 var _ = Commands.Add(&command.Spec{
 	Name: "kata|json.del", Syntax: "key path [IF revision | IF PRESENT]", Arity: -4, Flags: command.SpecWrite,
 	Since: sinceRedis, Complexity: "that of JSON.DEL", PermissionOf: "json.del",
-	Exec: deleteDocument, Options: func(args [][]byte) *katakv.Error { return checkDeleteRecord(args[1:]) },
+	Exec: deleteDocument, Options: checkDeleteDocument, IsConditional: afterPath.exists,
 	Summary: "Runs JSON.DEL if the condition holds; returns whether it deleted anything, and the document's revision",
 })
+
+func checkDeleteDocument(args [][]byte) *katakv.Error {
+	if afterPath.readsValue(args) {
+		return errDocumentValue
+	}
+	return checkDeleteRecord(args[1:])
+}
 
 // deleteDocument executes KATA JSON.DEL: it runs JSON.DEL if the condition on the key's revision holds. The reply says
 // whether anything was deleted, and has the key's current revision, which is zero if the whole document is gone.

@@ -1,12 +1,15 @@
 package kata
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/datatype"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -16,12 +19,15 @@ type Condition struct {
 	Absent, Present bool
 	// Revision is the one that the key must have; zero means any.
 	Revision katakv.Revision
+	// Value, unless empty, compares the value of a string. Only KATA SET and KATA DEL accept it.
+	Value txn.Predicate
 }
 
 // Always reports whether the write is unconditional.
 func (c Condition) Always() bool { return c == Condition{} }
 
-// Holds reports whether the condition is true for a key. An absent key has revision zero, which no condition can name.
+// Holds reports whether a condition without a Value is true for a key. An absent key has revision zero, which no
+// condition can name.
 func (c Condition) Holds(revision katakv.Revision) bool {
 	switch {
 	case c.Absent:
@@ -31,6 +37,22 @@ func (c Condition) Holds(revision katakv.Revision) bool {
 	default:
 		return c.Revision == 0 || c.Revision == revision
 	}
+}
+
+// holdsFor is [Condition.Holds] for any condition. info describes the key.
+func (c Condition) holdsFor(tx command.Tx, key []byte, info command.KeyInfo) bool {
+	if c.Value != "" {
+		return c.Value.Holds(tx, key, info)
+	}
+	return c.Holds(info.Revision)
+}
+
+// checkLevel rejects a condition that needs a higher feature level. Nothing else checks that in a script.
+func (c Condition) checkLevel(tx command.Tx) *katakv.Error {
+	if c.Value != "" && tx.FeatureLevel() < feature.ValueConditions {
+		return command.FeatureLevelError("a condition on a value", feature.ValueConditions, tx.FeatureLevel())
+	}
+	return nil
 }
 
 // words returns the condition as arguments. They must stay as the Go client writes them: a shard compares the arguments
@@ -43,12 +65,15 @@ func (c Condition) words() [][]byte {
 		return [][]byte{[]byte("IF"), []byte("PRESENT")}
 	case c.Revision != 0:
 		return [][]byte{[]byte("IF"), []byte(c.Revision.String())}
+	case c.Value != "":
+		return [][]byte{[]byte("IF"), []byte(c.Value)}
 	}
 	return nil
 }
 
-// parseCondition parses the optional condition of a KATA write: IF revision, IF ABSENT or IF PRESENT. Anything unknown
-// is an error, because a write that ignored its condition could overwrite what the client wants to keep.
+// parseCondition parses the optional condition of a KATA write: IF, and then a revision, ABSENT or a [txn.Predicate].
+// Anything unknown is an error, because a write that ignored its condition could overwrite what the client wants to
+// keep.
 func parseCondition(args [][]byte) (Condition, *katakv.Error) {
 	if len(args) == 0 {
 		return Condition{}, nil
@@ -56,17 +81,52 @@ func parseCondition(args [][]byte) (Condition, *katakv.Error) {
 	if len(args) != 2 || !syntax.EqualFold(args[0], "if") {
 		return Condition{}, syntax.ErrSyntax
 	}
+	predicate, invalid := txn.ParsePredicate(args[1])
 	switch {
 	case syntax.EqualFold(args[1], "absent"):
 		return Condition{Absent: true}, nil
-	case syntax.EqualFold(args[1], "present"):
+	case predicate == txn.Present:
 		return Condition{Present: true}, nil
+	case predicate != "" || invalid != nil:
+		return Condition{Value: predicate}, invalid
 	}
 	revision, err := katakv.ParseRevision(syntax.Printable(args[1]))
 	if err != nil {
 		return Condition{}, syntax.Invalidf("the condition: %v", err)
 	}
 	return Condition{Revision: revision}, nil
+}
+
+// conditionAt is the position of the word IF in a KATA write, if the write has a condition.
+type conditionAt int
+
+const afterKey, afterValue, afterPath, afterPathAndValue conditionAt = 3, 4, 4, 5
+
+// exists implements [command.Spec.IsConditional].
+func (at conditionAt) exists(args [][]byte) bool {
+	return len(args) > int(at)+1 && syntax.EqualFold(args[at], "if")
+}
+
+// readsValue reports whether the write has a condition on the key's value.
+func (at conditionAt) readsValue(args [][]byte) bool {
+	if !at.exists(args) {
+		return false
+	}
+	predicate, _ := txn.ParsePredicate(args[at+1])
+	return predicate.ReadsValue()
+}
+
+// featureLevel implements [command.Spec.OptionsFeatureLevel].
+func (at conditionAt) featureLevel(args [][]byte) katakv.FeatureLevel {
+	return command.LevelIf(at.readsValue(args), feature.ValueConditions)
+}
+
+// setRecordNeeds returns the ACL permissions that KATA SET needs for its key.
+func setRecordNeeds(args [][]byte) command.Needs {
+	if afterValue.readsValue(args) {
+		return command.NeedsRead | command.NeedsWrite
+	}
+	return command.NeedsWrite
 }
 
 func checkGetRecord(args [][]byte) *katakv.Error {
@@ -199,9 +259,10 @@ func wrongType(t command.Type) command.Reply {
 
 var _ = Commands.Add(&command.Spec{
 	Name:   "kata|set",
-	Syntax: "key value [IF revision | IF ABSENT | IF PRESENT] [" + datatype.ExpirySyntax + " | KEEPTTL]", Arity: -4,
+	Syntax: "key value [IF condition] [" + datatype.ExpirySyntax + " | KEEPTTL]", Arity: -4,
 	Flags: command.SpecWrite | command.SpecDenyOOM, Since: sinceRedis, Complexity: "O(1)", Access: "OW update",
-	PermissionOf: "set", Exec: setRecord, Options: checkSetRecord,
+	PermissionOf: "set", Exec: setRecord, Options: checkSetRecord, VariableNeeds: setRecordNeeds,
+	IsConditional: afterValue.exists, OptionsFeatureLevel: afterValue.featureLevel,
 	Overwrites: func(args [][]byte) bool {
 		o, _ := parseSetRecord(args)
 		return !o.needsOld()
@@ -210,17 +271,18 @@ var _ = Commands.Add(&command.Spec{
 		"revision that the record has now",
 })
 
-// setRecord executes KATA SET: it sets a string if the condition on the key's revision holds. The reply says whether it
+// setRecord executes KATA SET: it sets a string if the condition holds. The reply says whether it
 // wrote, and has the key's current revision. It reads the old record only if there is a condition or KEEPTTL.
 func setRecord(tx command.Tx, args [][]byte) command.Reply {
 	o, _ := parseSetRecord(args)
 	expireAt, err := o.expiry.At(tx, setRecordName)
+	err = cmp.Or(err, o.condition.checkLevel(tx))
 	if err != nil {
 		return command.ErrorReply(err)
 	}
 	if o.needsOld() {
 		v := tx.Find(args[2])
-		if !o.condition.Holds(v.Revision) {
+		if !o.condition.holdsFor(tx, args[2], v) {
 			return Change{Revision: v.Revision}.Reply()
 		}
 		if o.keepTTL {
@@ -236,22 +298,25 @@ func setRecord(tx command.Tx, args [][]byte) command.Reply {
 }
 
 var _ = Commands.Add(&command.Spec{
-	Name: "kata|del", Syntax: "key [IF revision | IF PRESENT]", Arity: -3, Flags: command.SpecWrite | command.SpecFast,
+	Name: "kata|del", Syntax: "key [IF condition]", Arity: -3, Flags: command.SpecWrite | command.SpecFast,
 	Since: sinceRedis, Complexity: "O(1)", Access: "RW access delete", PermissionOf: "del", Exec: deleteRecord,
-	Options: checkDeleteRecord,
+	Options: checkDeleteRecord, IsConditional: afterKey.exists, OptionsFeatureLevel: afterKey.featureLevel,
 	Summary: "Deletes a key if the condition holds; returns whether it did, and the revision that the record has now",
 })
 
-// deleteRecord executes KATA DEL: it deletes a key if the condition on its revision holds. The reply says whether it
+// deleteRecord executes KATA DEL: it deletes a key if the condition holds. The reply says whether it
 // did, and otherwise has the key's current revision.
 func deleteRecord(tx command.Tx, args [][]byte) command.Reply {
 	c, _ := parseCondition(args[3:])
+	if err := c.checkLevel(tx); err != nil {
+		return command.ErrorReply(err)
+	}
 	// Unlike Find, Exists works on a corrupt record, so that such a key can still be deleted.
 	if c.Always() {
 		if !tx.Exists(args[2]) {
 			return Change{}.Reply()
 		}
-	} else if v := tx.Find(args[2]); !v.Found() || !c.Holds(v.Revision) {
+	} else if v := tx.Find(args[2]); !v.Found() || !c.holdsFor(tx, args[2], v) {
 		return Change{Revision: v.Revision}.Reply()
 	}
 	tx.Delete(args[2])

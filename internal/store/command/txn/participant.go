@@ -51,12 +51,14 @@ type Participant struct {
 	// Idempotent is the request id of the whole transaction, or nil. With a request id, the keys of each command are in
 	// one slot, which stores that command's reply for retries.
 	Idempotent *command.Idempotent
+	// Digest is the [Digest] of the whole transaction if that has a request id, and otherwise zero.
+	Digest uint64
 	// ScriptRules are those of [command.Operation.ScriptRules].
 	ScriptRules []byte
 	// Watched are keys whose revisions must be the given ones.
 	Watched []WatchedIn
 	// Commands are executed in order. Each has a key or is a [keyspace.FlushRange]. The shard answers
-	// ParticipantConflict if it lacks a slot of one. Only the fields Spec, DB, Args and AllowOOM count.
+	// ParticipantConflict if it lacks a slot of one. Only the fields Spec, DB, Args, AllowOOM and Ordinal count.
 	Commands []command.Operation
 }
 
@@ -81,6 +83,9 @@ const allKeysMark = 100
 // allowOOMMark is added to the number of the database of a command with [command.Operation.AllowOOM].
 const allowOOMMark = 200
 
+// ordinalStep times the ordinal of a command or watched key is added to the number of its database.
+const ordinalStep = 1000
+
 // A prepare has these arguments:
 //
 //	name  slot  header  number of watched keys  { database  key  state }
@@ -88,20 +93,21 @@ const allowOOMMark = 200
 //
 // The header is binary, all numbers are uvarints:
 //
-//	node  number  repeats  primary  retention in ms  length and bytes of the request id  { slot }  [16384 + writers]
+//	node  number  repeats  primary  retention in ms  length and bytes of the request id
+//	{ slot }  [digest]  [16384 + writers]
 //
 // Without a request id, its length is zero. For watched keys, see also allKeysMark.
 const prepareHeader = 2 // position of the header
 
 // Operation encodes the participant as a prepare, the request of the first phase of two-phase commit. The coordinator
 // sends it to the leader of p.Slot, and decodes the reply with [DecodeParticipantAnswer]. The flags AllKeys and
-// AllowOOM have no arguments of their own: each is encoded as an offset on the database number.
+// AllowOOM, and ordinals, have no arguments of their own: each is encoded as an offset on the database number.
 func (p *Participant) Operation() command.Operation {
 	args := make([][]byte, 0, p.arguments())
 	args = append(args, []byte(prepareSpec.Name), syntax.Number(p.Slot), p.appendHeader(nil),
 		syntax.Number(uint64(len(p.Watched))))
 	for _, w := range p.Watched {
-		database := uint64(w.DB)
+		database := uint64(w.DB) + ordinalStep*uint64(w.Ordinal)
 		if w.AllKeys {
 			database += allKeysMark
 		}
@@ -109,7 +115,7 @@ func (p *Participant) Operation() command.Operation {
 	}
 	for i := range p.Commands {
 		c := &p.Commands[i]
-		database := uint64(c.DB)
+		database := uint64(c.DB) + ordinalStep*uint64(c.Ordinal)
 		if c.AllowOOM {
 			database += allowOOMMark
 		}
@@ -153,6 +159,9 @@ func (p *Participant) appendHeader(dst []byte) []byte {
 	for _, s := range p.Slots {
 		dst = binary.AppendUvarint(dst, uint64(s))
 	}
+	if p.Digest != 0 {
+		dst = binary.AppendUvarint(dst, p.Digest)
+	}
 	// The optional number of writers ends the list of slots. Adding SlotCount distinguishes it from a slot.
 	if p.Writers > 0 {
 		dst = binary.AppendUvarint(dst, uint64(katakv.SlotCount+p.Writers))
@@ -180,17 +189,22 @@ func (p *Participant) decodeHeader(data []byte) bool {
 	if len(id) > 0 {
 		p.Idempotent = &command.Idempotent{ID: id, Retention: time.Duration(n[4]) * time.Millisecond}
 	}
-	// The rest is a list of slots. A number above SlotCount is SlotCount plus the number of writers, and must be last.
+	// The rest is a list of slots. A number with digestMark is the digest. Any other above SlotCount is SlotCount plus
+	// the number of writers, and must be last.
 	for len(data) > 0 {
 		var s uint64
-		if s, data, ok = command.TakeUvarint(data); !ok || s == katakv.SlotCount || s > 2*katakv.SlotCount ||
-			p.Writers > 0 {
+		s, data, ok = command.TakeUvarint(data)
+		switch {
+		case !ok || p.Writers > 0:
 			return false
-		}
-		if s < katakv.SlotCount {
+		case s < katakv.SlotCount:
 			p.Slots = append(p.Slots, katakv.Slot(s))
-		} else {
+		case s&digestMark != 0:
+			p.Digest = s
+		case s > katakv.SlotCount && s <= 2*katakv.SlotCount:
 			p.Writers = int(s - katakv.SlotCount)
+		default:
+			return false
 		}
 	}
 	return p.Slot != p.Primary && len(p.Slots) == 0 || p.Slot == p.Primary && slices.Contains(p.Slots, p.Primary)
@@ -250,23 +264,31 @@ func DecodePrepare(data []byte) (*command.Operation, *Participant, error) {
 // parseWatched decodes the three arguments of a watched key in a prepare. A database number above allKeysMark means
 // that the whole database is watched.
 func parseWatched(database, key, state []byte) (w WatchedIn, ok bool) {
-	n, ok := syntax.ParseInt(database)
+	n, ordinal, ok := parseOrdinal(database)
 	if w.AllKeys = n > allKeysMark; w.AllKeys {
 		n -= allKeysMark
 	}
 	seen, valid := parseState(key, state)
+	valid = valid && (seen.Predicate == "" || ordinal > 0)
 	w.DB, w.Watched = uint8(n), seen
-	return w, ok && n >= 0 && n <= slot.Single && valid && len(key) <= katakv.MaxKeyBytes
+	w.Ordinal = ordinal
+	return w, ok && n <= slot.Single && valid && len(key) <= katakv.MaxKeyBytes
+}
+
+// parseOrdinal decodes a database argument in a prepare. It returns the number without the offset of the ordinal.
+func parseOrdinal(arg []byte) (n int64, ordinal uint32, ok bool) {
+	n, ok = syntax.ParseInt(arg)
+	return n % ordinalStep, uint32(n / ordinalStep), ok && n >= 0 && n/ordinalStep <= math.MaxUint32
 }
 
 // takeDatabase decodes the database argument of a command in a prepare. An offset of allowOOMMark encodes the flag
 // [command.Operation.AllowOOM].
-func takeDatabase(arg []byte) (database uint8, allowOOM, ok bool) {
-	n, ok := syntax.ParseInt(arg)
+func takeDatabase(arg []byte) (database uint8, ordinal uint32, allowOOM, ok bool) {
+	n, ordinal, ok := parseOrdinal(arg)
 	if allowOOM = n >= allowOOMMark; allowOOM {
 		n -= allowOOMMark
 	}
-	return uint8(n), allowOOM, ok && n >= 0 && n <= slot.Single
+	return uint8(n), ordinal, allowOOM, ok && n <= slot.Single
 }
 
 // countPrepareCommands returns the number of commands in the arguments of a prepare, up to the first malformed one, so
@@ -286,7 +308,7 @@ func countPrepareCommands(args [][]byte) (commands int) {
 // it. It accepts a [keyspace.FlushRange], or a valid command that has keys and is allowed in a transaction. The keys
 // may be in several slots only if the command can be divided by key, as MSET can.
 func takePrepareCommand(args [][]byte) (c command.Operation, rest [][]byte, err *katakv.Error) {
-	database, allowOOM, ok := takeDatabase(args[0])
+	database, ordinal, allowOOM, ok := takeDatabase(args[0])
 	n, rest, valid := syntax.TakeNumber(args[1:])
 	if !ok || !valid || n == 0 || n > len(rest) {
 		return c, nil, errMalformedPrepare
@@ -295,7 +317,7 @@ func takePrepareCommand(args [][]byte) (c command.Operation, rest [][]byte, err 
 	if err != nil {
 		return c, nil, err
 	}
-	c = command.Operation{Spec: spec, DB: database, Args: rest[:n:n], AllowOOM: allowOOM}
+	c = command.Operation{Spec: spec, DB: database, Args: rest[:n:n], AllowOOM: allowOOM, Ordinal: ordinal}
 	// A flush has no keys, so the checks below would reject it.
 	if _, _, flushes := keyspace.FlushRangeOf(&c); flushes && c.CheckOptions() == nil {
 		return c, rest[n:], nil
@@ -362,8 +384,8 @@ func (a *ParticipantAnswer) Reply() command.Reply {
 }
 
 // DecodeParticipantAnswer decodes the reply to a prepare. Any other reply is an error that wraps
-// [command.ErrMalformed]. If the leader could not execute the prepare, for example because it is too large, the reply
-// is a [command.ReplyError]: check for that first.
+// [command.ErrMalformed]. If the leader could not execute the prepare, for example because it is too large, or has
+// rolled it back, the reply is a [command.ReplyError]: check for that first.
 func DecodeParticipantAnswer(r *command.Reply) (ParticipantAnswer, error) {
 	if r.Kind != command.ReplyArray || len(r.Array) == 0 || r.Array[0].Kind != command.ReplyInt ||
 		r.Array[0].Int < int64(ParticipantLogged) || r.Array[0].Int > int64(ParticipantRefused) {

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -18,20 +19,42 @@ type Remembered struct {
 	command.Idempotent
 	// Fingerprint is a checksum of the commands. It tells whether the client has used the id for other ones.
 	Fingerprint uint64
-	Reply       command.Reply
+	// Digest is the [Digest] of the request.
+	Digest uint64
+	Reply  command.Reply
+}
+
+// checksums encodes the fingerprint, and the digest if there is one, as one argument.
+func (r *Remembered) checksums() []byte {
+	arg := strconv.AppendUint(nil, r.Fingerprint, 10)
+	if r.Digest != 0 {
+		arg = strconv.AppendUint(append(arg, '/'), r.Digest, 10)
+	}
+	return arg
+}
+
+// parseChecksums is the inverse of checksums. It reports whether arg is valid.
+func (r *Remembered) parseChecksums(arg []byte) bool {
+	fingerprint, digest, hasDigest := strings.Cut(string(arg), "/")
+	var err error
+	r.Fingerprint, err = strconv.ParseUint(fingerprint, 10, 64)
+	if err == nil && hasDigest {
+		r.Digest, err = strconv.ParseUint(digest, 10, 64)
+	}
+	return err == nil
 }
 
 // Remember returns the operation that stores a request id and its reply in the slot of key. If that slot already has
 // the id, the operation is refused with [katakv.CodeReused], and nothing of its transaction takes effect.
 func Remember(key []byte, r *Remembered) command.Operation {
 	return command.New("rememberreply", key, r.ID, strconv.AppendInt(nil, r.Retention.Milliseconds(), 10),
-		strconv.AppendUint(nil, r.Fingerprint, 10), command.AppendReply(nil, &r.Reply))
+		r.checksums(), command.AppendReply(nil, &r.Reply))
 }
 
 // Recall returns the operation that looks up the stored reply for a request id in the slot of key. It replies with an
 // array whose only element is the stored reply, or with nil if there is none.
 func Recall(key []byte, r *Remembered) command.Operation {
-	return command.New("recallreply", key, r.ID, strconv.AppendUint(nil, r.Fingerprint, 10))
+	return command.New("recallreply", key, r.ID, r.checksums())
 }
 
 var _ = Commands.AddInternal(&command.Spec{
@@ -50,30 +73,36 @@ var _ = Commands.AddInternal(&command.Spec{
 })
 
 // parseRemembered decodes and validates the arguments of [Remember], which stores the reply to a cross-shard request
-// for its retries: key, request id, retention in milliseconds, fingerprint and encoded reply. The fingerprint is a
-// checksum of the commands, which detects an id that is reused for others.
+// for its retries: key, request id, retention in milliseconds, checksums and encoded reply.
 func parseRemembered(args [][]byte) (r *Remembered, ok bool) {
 	ms, valid := syntax.ParseInt(args[3])
 	r = &Remembered{Idempotent: command.Idempotent{ID: args[2], Retention: time.Duration(ms) * time.Millisecond}}
-	sum, err := strconv.ParseUint(string(args[4]), 10, 64)
+	hasChecksums := r.parseChecksums(args[4])
 	reply, rest, malformed := command.DecodeReply(args[5])
-	r.Fingerprint, r.Reply = sum, reply
-	return r, valid && ms >= 0 && ms <= katakv.MaxRequestRetention.Milliseconds() && err == nil && malformed == nil &&
+	r.Reply = reply
+	return r, valid && ms >= 0 && ms <= katakv.MaxRequestRetention.Milliseconds() && hasChecksums && malformed == nil &&
 		len(rest) == 0 && isRequestID(args[2])
 }
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "recallreply", Arity: 4, Flags: command.SpecReadOnly, FirstKey: 1, LastKey: 1, Step: 1,
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
-		sum, _ := strconv.ParseUint(string(args[3]), 10, 64)
-		return tx.Internode().(Shard).Recall(args[1], args[2], sum)
+		r, _ := parseRecall(args)
+		return tx.Internode().(Shard).Recall(args[1], r)
 	},
 	Options: func(args [][]byte) *katakv.Error {
-		if _, err := strconv.ParseUint(string(args[3]), 10, 64); err != nil || !isRequestID(args[2]) {
+		if _, ok := parseRecall(args); !ok {
 			return syntax.ErrSyntax
 		}
 		return nil
 	},
 })
+
+// parseRecall decodes and validates the arguments of [Recall]: key, request id and checksums.
+func parseRecall(args [][]byte) (r *Remembered, ok bool) {
+	r = &Remembered{Idempotent: command.Idempotent{ID: args[2]}}
+	hasChecksums := r.parseChecksums(args[3])
+	return r, hasChecksums && isRequestID(args[2])
+}
 
 func isRequestID(id []byte) bool { return len(id) > 0 && len(id) <= katakv.MaxRequestIDBytes }

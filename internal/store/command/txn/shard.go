@@ -19,7 +19,7 @@ type Shard interface {
 	// the command with [katakv.CodeReused] if the slot knows the request id.
 	Remember(key []byte, r *Remembered)
 	// Recall returns the reply of such a request as the only element of an array, or nil.
-	Recall(key, id []byte, fingerprint uint64) command.Reply
+	Recall(key []byte, r *Remembered) command.Reply
 	// Reserve reserves a key and returns its revision, and Unreserve releases the key; see [Reservation].
 	Reserve(key []byte, r Reservation) katakv.Revision
 	Unreserve(key []byte, holder ID)

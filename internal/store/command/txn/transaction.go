@@ -16,33 +16,49 @@ type Transaction struct {
 	// DB is the number of the database.
 	DB      uint8
 	Watched []Watched
-	// Commands need not have passed [command.Spec.Options]: a command with wrong arguments returns an error, and the
-	// others are executed.
+	// Commands need not have passed [command.Spec.Options]: a command with wrong arguments returns an error.
 	Commands []command.Operation
+	// RollsBack makes the first watched key or command that fails undo the transaction, which then has an error with
+	// [katakv.CodeRolledBack]. Otherwise, as with MULTI, the other commands take effect. It needs [feature.Rollbacks].
+	RollsBack bool
 }
 
 // The operation of a transaction contains it in its arguments:
 //
-//	name  key  number of watched keys  { key  state }  { number of arguments  argument... }
+//	name  key  [ROLLBACK]  number of watched keys  { key  state }  { number of arguments  argument... }
 //
-// The state of a watched key is its revision, or @ and the index of [Watched.AbsentSince].
+// The state of a watched key is its revision, a [Predicate], or @ and the index of [Watched.AbsentSince].
 // The first key repeats one of the other keys, so that the slot is found as for any command. There are two commands,
 // one of them for transactions that only read.
 
 const (
 	transactionKey     = 1
-	transactionWatched = 2 // position of the number of watched keys
+	transactionWatched = 2 // position of the number of watched keys, or of rollbackWord before it
 )
+
+const rollbackWord = "rollback"
+
+// CutRollback removes the word ROLLBACK from the start of args, and reports whether it was there.
+func CutRollback(args [][]byte) (rest [][]byte, found bool) {
+	if len(args) > 0 && syntax.EqualFold(args[0], rollbackWord) {
+		return args[1:], true
+	}
+	return args, false
+}
 
 // Operation encodes the watched keys and commands of a MULTI transaction as the arguments of one internal command, so
 // that the transaction is routed and executed as a unit. That command is read-only unless one of the commands writes.
 // oneSlot is false if the keys are in several slots.
 func (t *Transaction) Operation() (op command.Operation, oneSlot bool) {
-	name, size := "readtransaction", transactionWatched+1+2*len(t.Watched)
+	name, size := "readtransaction", transactionWatched+2+2*len(t.Watched)
 	for i := range t.Commands {
 		size += 1 + len(t.Commands[i].Args)
 	}
-	args := append(make([][]byte, transactionWatched, size), syntax.Number(uint64(len(t.Watched))))
+	args := make([][]byte, transactionWatched, size)
+	if t.RollsBack {
+		args = append(args, []byte(rollbackWord))
+	}
+	args = append(args, syntax.Number(uint64(len(t.Watched))))
 	for _, w := range t.Watched {
 		args = append(args, w.Key, w.stateArgument())
 	}
@@ -105,13 +121,19 @@ func transactionSpec(name string, flags command.SpecFlags) *command.Spec {
 // execute is EXEC on one shard: it checks the watched keys, runs the commands atomically, and returns their replies. If
 // a watched key has changed, it runs nothing and returns nil. Besides a new revision, Invalidated counts as a change:
 // an absent key may have been written since, or the shard's time is outside the watch's limits. With OnlyTime the
-// revision is not compared.
+// revision is not compared. A transaction that rolls back is refused instead of returning nil.
 func execute(tx command.Tx, args [][]byte) command.Reply {
 	t, err := parseTransaction(args)
 	if err != nil {
 		return command.ErrorReply(err)
 	}
 	for _, w := range t.Watched {
+		if t.RollsBack {
+			if !w.Require(tx) {
+				return command.Reply{}
+			}
+			continue
+		}
 		if !w.OnlyTime && tx.Find(w.Key).Revision != w.Revision {
 			return command.Reply{}
 		}
@@ -127,15 +149,15 @@ var errNoTransaction = syntax.Invalidf("malformed transaction")
 // parseTransaction decodes the watched keys and commands from the arguments that [Transaction.Operation] has built. It
 // rejects nested transactions and commands that are not allowed in one. The result's DB is not set.
 func parseTransaction(args [][]byte) (*Transaction, *katakv.Error) {
-	t := &Transaction{}
-	rest := args[transactionWatched:]
+	rest, rollsBack := CutRollback(args[transactionWatched:])
+	t := &Transaction{RollsBack: rollsBack}
 	watched, rest, ok := syntax.TakeNumber(rest)
 	if !ok || watched > len(rest)/2 {
 		return nil, errNoTransaction
 	}
 	for ; watched > 0; watched-- {
 		w, ok := parseState(rest[0], rest[1])
-		if !ok {
+		if !ok || w.Predicate != "" && !rollsBack {
 			return nil, errNoTransaction
 		}
 		t.Watched = append(t.Watched, w)
@@ -156,6 +178,9 @@ func parseTransaction(args [][]byte) (*Transaction, *katakv.Error) {
 		}
 		t.Commands = append(t.Commands, command.Operation{Spec: spec, Args: rest[:n:n]})
 		rest = rest[n:]
+	}
+	if rollsBack {
+		t.number()
 	}
 	return t, nil
 }
@@ -182,7 +207,8 @@ func checkTransaction(args [][]byte, flags command.SpecFlags) *katakv.Error {
 
 // transactionCommands returns the arguments of a transaction without its watched keys.
 func transactionCommands(args [][]byte) [][]byte {
-	watched, rest, _ := syntax.TakeNumber(args[transactionWatched:])
+	rest, _ := CutRollback(args[transactionWatched:])
+	watched, rest, _ := syntax.TakeNumber(rest)
 	return rest[2*watched:]
 }
 
@@ -190,8 +216,8 @@ func transactionCommands(args [][]byte) [][]byte {
 // to detect an id that is reused for a different command.
 //
 // Arguments that may differ between attempts are left out. These are the watched keys of a transaction, whose revisions
-// the first attempt may have changed, and the function libraries and index definitions that the node attaches to
-// scripts.
+// the first attempt may have changed, the word ROLLBACK, which an upgrade may add, and the function libraries and index
+// definitions that the node attaches to scripts.
 func IdentityArgs(op *command.Operation) [][]byte {
 	args := op.Args[op.Spec.NameArgs():]
 	if op.Spec.IsTransaction {

@@ -31,6 +31,10 @@ type Watched struct {
 	From, Until int64
 	// OnlyTime leaves out the comparison of the key, which then only names the shard.
 	OnlyTime bool
+	// Ordinal is the position, from 1, among the conditions of a transaction that rolls back. Such a key is checked by
+	// [Watched.Require], and has only a Revision or else a Predicate.
+	Ordinal   uint32
+	Predicate Predicate
 }
 
 // Invalidated reports whether a watched key must count as changed although its revision still matches. That is so if
@@ -62,8 +66,11 @@ const (
 
 // stateArgument encodes the state in which the client has seen a watched key, as one argument of an operation. It is
 // the revision, or "@index" for a key that is absent since that log index, or "*" if only the time is checked. Time
-// limits follow as "/from/until". parseState is the inverse.
+// limits follow as "/from/until". A predicate stands as it is. parseState is the inverse.
 func (w *Watched) stateArgument() []byte {
+	if w.Predicate != "" {
+		return []byte(w.Predicate)
+	}
 	state := syntax.Number(uint64(w.Revision))
 	if w.AbsentSince != 0 {
 		state = strconv.AppendUint([]byte(absentMark), uint64(w.AbsentSince), 10)
@@ -79,9 +86,14 @@ func (w *Watched) stateArgument() []byte {
 
 // parseState decodes the argument that [Watched.stateArgument] has built for a watched key: a revision, "@index" for a
 // key that is absent since that log index, or "*" if only the time is checked. Time limits may follow as "/from/until",
-// and "*" is valid only with them.
+// and "*" is valid only with them. Any other valid argument is a predicate.
 func parseState(key, state []byte) (w Watched, ok bool) {
 	w.Key = key
+	predicate, err := ParsePredicate(state)
+	if predicate != "" || err != nil {
+		w.Predicate = predicate
+		return w, err == nil
+	}
 	state, times, timed := bytes.Cut(state, []byte(timeMark))
 	if timed {
 		from, until, _ := bytes.Cut(times, []byte(timeMark))

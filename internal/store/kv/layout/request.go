@@ -6,6 +6,7 @@ import (
 	"hash/crc64"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/rollback"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
@@ -142,12 +143,23 @@ func DecodeRequest(data []byte) (Request, error) {
 
 // IsOf reports whether the request was the same command as op.
 func (r *Request) IsOf(op *command.Operation) bool {
+	if r.RolledBack() {
+		return txn.DigestOf(op) == r.Fingerprint
+	}
 	if r.version == 1 {
 		sum, ok := commandlog.Fingerprint(op.Args)
 		return ok && sum == r.Fingerprint
 	}
 	return Fingerprint(op) == r.Fingerprint
 }
+
+// RolledBack reports whether the request was a transaction that was rolled back. Its fingerprint is then a
+// [txn.Digest].
+func (r *Request) RolledBack() bool { return rollback.Is(r.Reply.Err) }
+
+// YieldsTo reports whether a request with a [txn.Digest], which may be zero, can take over the request id. A rollback
+// answers only the attempts of its own request, and leaves the id unused for others.
+func (r *Request) YieldsTo(digest uint64) bool { return r.RolledBack() && r.Fingerprint != digest }
 
 // Fingerprint returns a checksum of the command, to detect that a client uses one request id for different commands. It
 // is 0 for ids that nodes generate, which are unique.

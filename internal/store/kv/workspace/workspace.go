@@ -235,6 +235,12 @@ func (w *Workspace) maxKeys(m *Member) int {
 // command after which the run is refused, for instance because data is missing.
 func (w *Workspace) executeMember(m *Member) (result Result) {
 	for _, watched := range m.Watched {
+		if watched.Ordinal != 0 {
+			if !w.sandbox.Require(&watched) {
+				return result
+			}
+			continue
+		}
 		if w.sandbox.Revision(watched.DB, watched.Key) != watched.Revision ||
 			w.sandbox.Written(watched.DB, watched.Key) || watched.HasExpired(w.sandbox.Tx()) {
 			result.Changed = true
