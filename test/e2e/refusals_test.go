@@ -55,7 +55,7 @@ func TestRefusalsAreReported(t *testing.T) {
 			strings.Repeat("$1\r\nk\r\n", katakv.MaxCommandArgs))},
 		{"connection", "send less at a time", pipeline("PING\r\n*2\r\n$3\r\nGET\r\n$9999999999\r\n")},
 		{"GET /v1/kv/{key}", "use a shorter key", overHTTP(413, "GET", harness.KeyPath(longKey), "")},
-		{"POST /v1/kv", "raise that setting", overHTTP(200, "POST", "/v1/kv", `{"do":[{"run":["SETBIT","k","99999999","1"]}]}`)},
+		{"POST /v1/kv", "raise that setting", overHTTP(413, "POST", "/v1/kv", `{"do":[{"run":["SETBIT","k","99999999","1"]}]}`)},
 	} {
 		test.send()
 		counts[test.command]++

@@ -100,8 +100,7 @@ func TestDescriptionIsWhole(t *testing.T) {
 	follow(root)
 	for code := katakv.Code(0); code.Valid(); code++ {
 		switch code {
-		case katakv.CodeCrossSlot, katakv.CodeMoved, katakv.CodeNoRoom, katakv.CodeKeyExists, katakv.CodeDamagedValue, katakv.CodeNoScript, katakv.CodeScript,
-			katakv.CodeNoGroup, katakv.CodeGroupExists: // never over HTTP
+		case katakv.CodeCrossSlot, katakv.CodeMoved, katakv.CodeNoRoom, katakv.CodeRolledBack: // never over HTTP
 		default:
 			if !strings.Contains(text, `"`+code.String()+`"`) {
 				t.Errorf("code %v is not described", code)

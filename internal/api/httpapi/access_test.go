@@ -46,7 +46,7 @@ func TestUsersSeeTheirKeys(t *testing.T) {
 	}
 	// What a script may do is judged where it runs.
 	script := `{"do":[{"run":["EVAL","return redis.call('hset',KEYS[1],'f','v')",1,"app:h"]}]}`
-	if status, body := ask("POST", "/v1/kv", script); status != http.StatusOK || !strings.Contains(body, "ACL failure in script") {
+	if status, body := ask("POST", "/v1/kv", script); status/100 != 4 || !strings.Contains(body, "ACL failure in script") {
 		t.Errorf("a script does what its user may not: %d %s", status, body)
 	}
 	for _, tt := range []struct {
@@ -68,6 +68,8 @@ func TestUsersSeeTheirKeys(t *testing.T) {
 		{"POST", "/v1/kv", `{"do":[{"run":["LRANGE","secret:l",0,-1]}]}`, 403},
 		{"POST", "/v1/kv", `{"do":[{"run":["HSET","app:h","f","v"]}]}`, 403},
 		{"POST", "/v1/kv", `{"if":[{"key":"secret:1","absent":true}]}`, 403},
+		{"POST", "/v1/kv", `{"if":[{"key":"shared","value":"x"}]}`, 200},
+		{"POST", "/v1/kv", `{"if":[{"key":"secret:1","value":"x"}]}`, 403},
 	} {
 		if status, body := ask(tt.method, tt.target, tt.body); status != tt.status {
 			t.Errorf("%s %s %s: got %d, want %d: %s", tt.method, tt.target, tt.body, status, tt.status, body)

@@ -110,6 +110,7 @@ func FuzzTransactionBody(f *testing.F) {
 		`{"do":[{"expire":{"key":"a","expires":"9999-12-31T23:59:59Z"}},{"expire":{"key":"a","ttl":"2562047h"}},{"put":{"key":"a","value":"","ttl":"keep"}}]}`,
 		`{"do":[{"run":["HSET","k","f",{"base64":"/w=="}]},{"run":["blmpop",0.5,1,"k","LEFT"]},{"run":["KATA","TYPE","k"]}]}`,
 		`{"do":[{"run":["EVAL","return redis.call('get', KEYS[1])",1,"k"]},{"run":["ZADD","k","nx",-1e3,""]},{"run":["SORT","k","by","*->f","get","#"]}]}`,
+		`{"if":[{"key":"a","value":"=/"},{"key":"a","notValueBase64":""},{"key":"a","atLeast":-1},{"key":"","present":true}]}`,
 		`{"do":[{}]}`, `{"do":null}`, `[`, "", "\xff",
 	} {
 		f.Add([]byte(body))
@@ -126,7 +127,7 @@ func FuzzTransactionBody(f *testing.F) {
 		if parsed := len(steps) + len(transaction.Watched); counted < parsed {
 			t.Fatalf("counted %d of %d steps", counted, parsed)
 		}
-		transaction.DB = 1
+		transaction.DB, transaction.RollsBack = 1, true
 		op, oneSlot := transaction.Operation()
 		if !oneSlot || len(steps) != len(transaction.Commands) {
 			t.Fatalf("%d steps, %d commands, one slot %v", len(steps), len(transaction.Commands), oneSlot)

@@ -218,11 +218,9 @@ func TestRunCommands(t *testing.T) {
 		{`["HGET","{k}h","none"]`, `{"reply":null}`},
 		{`["hset","{k}h",1.50,{"base64":"/w=="}]`, `{"reply":1}`},
 		{`["HGETALL","{k}h"]`, `{"reply":["f","é\u0000","1.50",{"base64":"/w=="}]}`},
-		{`["LSET","{k}l",0,"x"]`, `{"error":{"code":"invalid","message":"no such key","outcome":"not-applied"}}`},
 		{`["BLPOP","{k}l",0]`, `{"reply":null}`},
 		{`["SET","{k}s","x"]`, `{"reply":"OK"}`},
 		{`["TYPE","{k}h"]`, `{"reply":"hash"}`},
-		{`["LPOP","{k}h"]`, `{"error":{"code":"wrong-type","message":"Operation against a key holding the wrong kind of value","outcome":"not-applied"}}`},
 	} {
 		a := d.ask("POST", "/v1/kv", `{"do":[{"run":`+tt.command+`}]}`)
 		if want := "{\"results\":[\n" + tt.want + "\n]}\n"; a.body != want {
@@ -233,9 +231,11 @@ func TestRunCommands(t *testing.T) {
 		`[]`: "run takes a command", `["NONE","k"]`: "unknown command", `["HSET","k"]`: "wrong number", `["PING"]`: "on keys", `["SCAN",0]`: "on keys",
 		`["GET",null]`: "an argument is text", `["GET",{}]`: "an argument is text", `["GET",["k"]]`: "an argument is text", `["GET",true]`: "an argument is text",
 		`["KATA","ONCE","id","GET","k"]`: "on keys", `["SET","k","v","PX","x"]`: "", `["FLUSHALL"]`: "on keys",
+		`["LSET","{k}l",0,"x"]`: "operation 1 failed, and nothing was changed: no such key",
 	} {
 		d.ask("POST", "/v1/kv", `{"do":[{"run":`+command+`}]}`).want(t, command, 400, want)
 	}
+	d.ask("POST", "/v1/kv", `{"do":[{"run":["LPOP","{k}h"]}]}`).want(t, "another type", 409, "wrong-type")
 	d.ask("POST", "/v1/kv", `{"do":[{"run":["SET","k","`+strings.Repeat("x", maxValueBytes+1)+`"]}]}`).want(t, "a long value", 413, "over the limit")
 	d.ask("POST", "/v1/kv", `{"do":[{"run":["SADD","k","`+strings.Repeat("x", katakv.MaxKeyBytes+1)+`"]}]}`).want(t, "a long member", 200, "")
 }

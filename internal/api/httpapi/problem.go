@@ -20,6 +20,12 @@ type Problem struct {
 	Outcome string `json:"outcome"`
 	// Revision is that of the existing record, if the error is a condition that does not hold.
 	Revision string `json:"revision,omitempty"`
+	// Condition or Operation is the position, from 1, of what has failed in a transaction. Key is its key, or KeyBase64
+	// if that is not UTF-8.
+	Condition int     `json:"condition,omitempty"`
+	Operation int     `json:"operation,omitempty"`
+	Key       *string `json:"key,omitempty"`
+	KeyBase64 []byte  `json:"keyBase64,omitempty"`
 	// Reason says why a position of the change feed is gone: [GoneTrimmed], [GoneAbandoned] or [GoneCluster].
 	Reason string `json:"reason,omitempty"`
 	// Detail refines Code in responses of the admin API: see adminapi.Detail.

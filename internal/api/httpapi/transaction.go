@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 )
@@ -19,7 +20,7 @@ var errLargeTransaction = katakv.Errorf(katakv.CodeTooLarge,
 		"write large values with separate PUT requests", maxTransactionBytes>>20)
 
 // transact answers POST /v1/kv: it executes the operations in the JSON body as one transaction, if the body's
-// conditions hold, and responds with a result for each operation.
+// conditions hold, and responds with a result for each operation. If one fails, all are rolled back.
 func (x *exchange) transact() *Problem {
 	idempotent, err := x.transactionOptions()
 	if err != nil {
@@ -39,31 +40,24 @@ func (x *exchange) transact() *Problem {
 		return problem
 	}
 	t, steps, err := parseTransaction(body)
-	if err == nil {
-		t.DB = x.database
-		err = x.checkTransaction(t)
-	}
 	if err != nil {
 		return problemOf(err)
+	}
+	t.DB, t.RollsBack = x.database, x.topology.Map.FeatureLevel >= feature.Rollbacks
+	problem = x.checkTransaction(t)
+	if problem != nil {
+		return problem
 	}
 	op, _ := t.Operation()
 	if op.Writes() {
 		op.Idempotent = idempotent
 	}
 	reply, problem := x.executeHeld(op, &held)
-	switch {
-	case problem != nil:
+	if problem == nil {
+		problem = failureOf(t, reply, op.Writes())
+	}
+	if problem != nil {
 		return problem
-	case reply.Kind == command.ReplyNil:
-		return NewProblem(http.StatusPreconditionFailed, codeConditionFailed,
-			"a condition does not hold: nothing was executed; read the keys again")
-	case reply.Kind == command.ReplyError && op.Writes():
-		return WriteProblemOf(reply.Err)
-	case reply.Kind == command.ReplyError:
-		return problemOf(reply.Err)
-	case reply.Kind != command.ReplyArray || len(reply.Array) != len(steps):
-		return WriteProblemOf(katakv.Errorf(katakv.CodeInternal,
-			"%d answers to %d operations", len(reply.Array), len(steps)))
 	}
 	x.writeResults(steps, reply.Array, &held)
 	return nil
@@ -159,27 +153,32 @@ func (x *exchange) transactionOptions() (*command.Idempotent, *katakv.Error) {
 
 // checkTransaction returns an error unless the user's current permissions, the size limits and the cluster's feature
 // level allow all commands and conditions of a transaction.
-func (x *exchange) checkTransaction(t *txn.Transaction) *katakv.Error {
+func (x *exchange) checkTransaction(t *txn.Transaction) *Problem {
 	if err := x.refreshUser(); err != nil {
-		return err
+		return problemOf(err)
 	}
 	if v := x.user.CheckTransaction(t); v.Reason != access.Allowed {
-		return v.Error(x.user)
+		return problemOf(v.Error(x.user))
 	}
-	limits := x.limits()
+	limits, level := x.limits(), x.topology.Map.FeatureLevel
 	for i := range t.Commands {
-		if err := limits.Check(&t.Commands[i]); err != nil {
-			return err
+		op := &t.Commands[i]
+		err := limits.Check(op)
+		if err == nil && op.FeatureLevel() > level {
+			err = command.FeatureLevelError("this", op.FeatureLevel(), level)
 		}
-		op, level := &t.Commands[i], x.topology.Map.FeatureLevel
-		if op.FeatureLevel() > level {
-			return command.FeatureLevelError("this", op.FeatureLevel(), level)
+		if err != nil {
+			return operationProblem(t, i+1, err)
 		}
 	}
 	for _, w := range t.Watched {
 		if err := limits.CheckKey(w.Key); err != nil {
-			return err
+			return problemOf(err)
 		}
+	}
+	if !t.RollsBack && t.NeedsRollback() {
+		return problemOf(command.FeatureLevelError(
+			"a transaction that may have to roll back, or that compares values,", feature.Rollbacks, level))
 	}
 	return nil
 }

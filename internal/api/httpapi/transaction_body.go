@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -16,7 +17,7 @@ import (
 
 // transactionBody is the body of a transaction:
 //
-//	{"if": [{"key": "a", "revision": "12-0"}, {"key": "b", "absent": true}],
+//	{"if": [{"key": "a", "revision": "12-0"}, {"key": "b", "absent": true}, {"key": "c", "atLeast": 3}],
 //	 "do": [{"put": {"key": "a", "value": "1", "ttl": "30s"}}, {"get": {"key": "b"}},
 //	        {"run": ["HSET", "h", "field", {"base64": "AP8="}]}]}
 //
@@ -28,8 +29,14 @@ type transactionBody struct {
 
 type conditionBody struct {
 	keyBody
-	Revision string `json:"revision"`
-	Absent   bool   `json:"absent"`
+	valueBody
+	Revision       string  `json:"revision"`
+	Absent         bool    `json:"absent"`
+	Present        bool    `json:"present"`
+	NotValue       *text   `json:"notValue"`
+	NotValueBase64 *[]byte `json:"notValueBase64"`
+	AtLeast        *int64  `json:"atLeast"`
+	AtMost         *int64  `json:"atMost"`
 }
 
 // step is an operation, and how its result is written.
@@ -71,17 +78,51 @@ func parseTransaction(data []byte) (*txn.Transaction, []step, *katakv.Error) {
 	return t, steps, nil
 }
 
-// watched converts a condition of an HTTP transaction into a watched key. The condition names either the key's expected
-// revision or "absent", which is revision zero.
+var errCondition = katakv.Errorf(katakv.CodeInvalid,
+	`give one of revision, "absent": true, "present": true, value, notValue, atLeast and atMost`)
+
+// watched converts a condition of an HTTP transaction into a watched key. The condition must make exactly one
+// comparison. "absent" is revision zero.
 func (c *conditionBody) watched() (w txn.Watched, err *katakv.Error) {
 	if w.Key, err = c.keyBytes(); err != nil {
 		return w, err
 	}
-	if c.Absent == (c.Revision != "") {
-		return w, katakv.Errorf(katakv.CodeInvalid, `give either the revision that was seen, or "absent": true`)
+	comparisons := 0
+	compare := func(operator string, operand []byte) {
+		comparisons++
+		w.Predicate, err = txn.Compare(operator, operand)
 	}
 	if c.Revision != "" {
+		comparisons++
 		w.Revision, err = txn.ParseWatchRevision([]byte(c.Revision))
+	}
+	if c.Absent {
+		comparisons++
+	}
+	if c.Present {
+		comparisons++
+		w.Predicate = txn.Present
+	}
+	if c.Value != nil {
+		compare(txn.Equal, *c.Value)
+	}
+	if c.ValueBase64 != nil {
+		compare(txn.Equal, *c.ValueBase64)
+	}
+	if c.NotValue != nil {
+		compare(txn.NotEqual, *c.NotValue)
+	}
+	if c.NotValueBase64 != nil {
+		compare(txn.NotEqual, *c.NotValueBase64)
+	}
+	if c.AtLeast != nil {
+		compare(txn.AtLeast, strconv.AppendInt(nil, *c.AtLeast, 10))
+	}
+	if c.AtMost != nil {
+		compare(txn.AtMost, strconv.AppendInt(nil, *c.AtMost, 10))
+	}
+	if comparisons != 1 {
+		return w, errCondition
 	}
 	return w, err
 }
@@ -102,8 +143,8 @@ func parseStep(body map[string]json.RawMessage) (step, *katakv.Error) {
 	return step{}, errVerb
 }
 
-// write writes the result of one operation of a transaction as JSON, or its error. An operation that failed has
-// changed nothing, and the others were still executed.
+// write writes the result of one operation of a transaction as JSON, or its error. Only a reply that was stored below
+// [feature.Rollbacks] can have one, and is repeated as it was.
 func (s *step) write(out *bufio.Writer, reply *command.Reply) {
 	failure := reply.Err
 	if reply.Kind != command.ReplyError {

@@ -31,7 +31,7 @@ func testTransaction(t *testing.T, tag string) {
 		{"append": {"key": "{u}log", "value": "-3;"}},
 		{"put": {"keyBase64": "BINARY", "valueBase64": "AP8=", "ttl": "30s"}},
 		{"get": {"keyBase64": "BINARY"}}, {"get": {"key": "{u}none"}},
-		{"Add": {"key": "{u}log"}, "get": null},
+		{"Add": {"key": "{u}count", "by": 2}, "get": null},
 		{"expire": {"key": "{u}log", "expires": "2030-01-31T12:00:00Z"}}, {"persist": {"key": "{u}log"}}, {"expire": {"key": "{u}none", "ttl": "1s"}},
 		{"delete": {"key": "{u}log"}}]}`, revision))
 	for _, what := range []string{"first", "retry"} {
@@ -54,7 +54,7 @@ func testTransaction(t *testing.T, tag string) {
 		want := []string{
 			`{"sum":7}`, `{"sum":1}`, `{"bytes":3}`, fmt.Sprintf(`{"revision":%q}`, revision),
 			fmt.Sprintf(`{"expires":"1970-01-01T00:00:30.000Z","keyBase64":%q,"revision":%q,"valueBase64":"AP8="}`, binary, revision), `null`,
-			`{"error":{"code":"invalid","message":"value is not an integer or out of range","outcome":"not-applied"}}`,
+			`{"sum":2}`,
 			`{"found":true}`, `{"persisted":true}`, `{"found":false}`, `{"deleted":true}`,
 		}
 		if strings.Join(got, "\n") != strings.Join(want, "\n") {
@@ -107,7 +107,7 @@ func TestTransactionsAreRefused(t *testing.T) {
 		`{"do":[{"expire":{"key":"a","ttl":"keep"}}]}`:                          "400 operation 1: the expiry is missing",
 		`{"do":[{"add":{"key":"a","by":1.5}}]}`:                                 "400 operation 1: found the number 1.5",
 		`{"do":[{"put":{"key":"a","value":"1","if":"x"}}]}`:                     `400 unknown field`,
-		`{"if":[{"key":"a"}]}`:                                                  "400 condition 1: give either the revision",
+		`{"if":[{"key":"a"}]}`:                                                  "400 condition 1: give one of revision",
 		`{"if":[{"key":"a","revision":"x"}]}`:                                   "400 condition 1:",
 		`{"do":[{"put":{"key":"a","value":"` + large + `"}}]}`:                  "413 over the limit",
 		`{"do":[{"get":{"key":"` + large[:katakv.MaxKeyBytes+1] + `"}}]}`:       "413 over the limit",
