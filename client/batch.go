@@ -15,9 +15,10 @@ import (
 //	if err := c.Run(ctx, &b); err != nil { ... }
 //	value, err := page.Value()
 type Batch struct {
-	calls  []*call
-	finish []func()
-	ran    bool
+	calls      []*call
+	conditions []keyCondition
+	finish     []func()
+	ran        bool
 }
 
 // Result is the result of one command of a [Batch].
@@ -32,6 +33,8 @@ var (
 	errNoData   = errors.New("a batch takes commands on keys: use Do of the client")
 	errBlocking = errors.New("a blocking command would delay the rest of the batch: use Do of the client")
 	errOneID    = errors.New("a request id names one write: a batch chooses its own for each")
+
+	errConditions = errors.New("only a transaction has conditions: use Transact")
 )
 
 // Value returns the command's reply or its error, once the batch was run.
@@ -81,6 +84,14 @@ func (b *Batch) Do(args ...any) *Result[Value] {
 	return add(b, operation[Value]{k, asValue})
 }
 
+// Require adds a condition on a key, which [Commands.Transact] checks before the first command. If it does not hold,
+// the error is a [*RollbackError] with the key. [Commands.Run] refuses a batch with conditions.
+func (b *Batch) Require(key string, condition Condition) {
+	if condition != (Condition{}) {
+		b.conditions = append(b.conditions, keyCondition{key, condition})
+	}
+}
+
 // Len returns the number of commands.
 func (b *Batch) Len() int { return len(b.calls) }
 
@@ -99,7 +110,7 @@ func (b *Batch) Exists(key string) *Result[bool] { return add(b, exists(key)) }
 // Set is [Commands.Set].
 func (b *Batch) Set(key string, value []byte) *Result[struct{}] { return add(b, set(key, value)) }
 
-// SetIf is [Commands.SetIf].
+// SetIf is [Commands.SetIf]. If it is not applied, a transaction is rolled back.
 func (b *Batch) SetIf(key string, value []byte, condition Condition) *Result[Change] {
 	return add(b, setIf(key, value, condition))
 }
@@ -128,7 +139,7 @@ func (b *Batch) Persist(key string) *Result[bool] { return add(b, persist(key)) 
 // Delete deletes a key and reports whether it existed.
 func (b *Batch) Delete(key string) *Result[bool] { return add(b, del(key)) }
 
-// DeleteIf is [Commands.DeleteIf].
+// DeleteIf is [Commands.DeleteIf]. If it has a condition and is not applied, a transaction is rolled back.
 func (b *Batch) DeleteIf(key string, condition Condition) *Result[Change] {
 	return add(b, delIf(key, condition))
 }

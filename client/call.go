@@ -212,7 +212,7 @@ func wasExecuted(err error) bool {
 		return false
 	}
 	switch reply.Prefix {
-	case "WRONGTYPE", "NOGROUP", "BUSYGROUP", "BUSYKEY", "INVALIDOBJ":
+	case "WRONGTYPE", "NOGROUP", "BUSYGROUP", "BUSYKEY", "INVALIDOBJ", "ROLLEDBACK":
 		return true
 	}
 	return replyBeginsWith(err, executionErrors)

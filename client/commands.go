@@ -137,6 +137,9 @@ func (c Commands) Run(ctx context.Context, b *Batch) error {
 	if err := b.start(c.set.id); err != nil {
 		return refused("batch", err)
 	}
+	if len(b.conditions) > 0 {
+		return b.failAll(refused("batch", errConditions))
+	}
 	if len(b.calls) == 0 {
 		return nil
 	}
@@ -219,7 +222,7 @@ func (c Commands) setExpiring(ctx context.Context, keys []string, values map[str
 		for i, key := range keys {
 			commands[i] = set(string(key), values[string(key)]).call
 		}
-		whole := c.transaction(commands, nil)
+		whole := c.transaction(commands, nil, keepOthers)
 		transactions, sets = append(transactions, whole), append(sets, commands)
 		return whole
 	})

@@ -87,8 +87,8 @@
 //
 // # Transactions and databases
 //
-// [Commands.Transact] executes a [Batch] atomically, on condition that given records are unchanged. Any
-// keys of one [Database] may be combined.
+// [Commands.Transact] executes a [Batch] atomically, on condition that given records are unchanged or have given
+// values. A failed command rolls all back. Any keys of one [Database] may be combined.
 // [Commands.Keys] lists the keys of a database, and [Commands.Count] counts them.
 //
 // # How fresh a read is

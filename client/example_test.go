@@ -126,6 +126,37 @@ func ExampleCommands_Transact() {
 	// 7 <nil>
 }
 
+// A condition on the balance needs no retry loop, and the request id makes a repeated transfer harmless.
+func ExampleBatch_Require() {
+	startCluster()
+	ctx := context.Background()
+	c, err := client.Open(ctx, client.Config{Addresses: addresses})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer c.Close()
+	if err := c.Set(ctx, "alice", []byte("50")); err != nil {
+		log.Fatal(err)
+	}
+
+	for _, id := range []string{"transfer-1", "transfer-1", "transfer-2"} {
+		var b client.Batch
+		b.Require("alice", client.IfAtLeast(30))
+		left := b.IncrBy("alice", -30)
+		b.IncrBy("bob", 30)
+		_, err := c.With(client.RequestID(id)).Transact(ctx, &b)
+		if failure, ok := errors.AsType[*client.RollbackError](err); ok {
+			fmt.Println(failure.Key+":", failure.Err)
+			continue
+		}
+		fmt.Println(left.Value())
+	}
+	// Output:
+	// 20 <nil>
+	// 20 <nil>
+	// alice: the condition does not hold
+}
+
 // Each database has keys of its own, and Keys finds them all.
 func ExampleDatabase() {
 	startCluster()

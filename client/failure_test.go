@@ -56,8 +56,8 @@ func TestOutcomeOfSeveralWrites(t *testing.T) {
 		{"Run, the first fails", run, []string{full, ":1\r\n"}, katakv.OutcomeUnknown},
 		{"Run, the second is in doubt", run, []string{full, "-MINE no\r\n"}, katakv.OutcomeUnknown},
 		{"Run, both fail", run, []string{full, full}, katakv.OutcomeNotApplied},
-		{"Transact, the second fails", transact, []string{"*2\r\n:1\r\n" + full}, katakv.OutcomeUnknown},
-		{"Transact, both fail", transact, []string{"*2\r\n" + full + full}, katakv.OutcomeNotApplied},
+		{"Transact, the stored reply of an earlier release", transact, []string{"*2\r\n:1\r\n" + full}, katakv.OutcomeUnknown},
+		{"Transact, rolled back", transact, []string{"-ROLLEDBACK operation 2 failed (full): full\r\n"}, katakv.OutcomeNotApplied},
 		{"Delete, the second fails", remove, []string{":1\r\n", full}, katakv.OutcomeUnknown},
 		{"MSet, the second fails", mset, []string{"+OK\r\n", full}, katakv.OutcomeUnknown},
 		{"MSet, both fail", mset, []string{full, full}, katakv.OutcomeNotApplied},
@@ -163,12 +163,12 @@ func TestDebitBeforeFailureIsNotDenied(t *testing.T) {
 		b.IncrBy("target", 1)
 	}
 	_, err = c.Transact(ctx, &transaction)
-	wantOutcome(t, err, katakv.OutcomeUnknown)
+	wantOutcome(t, err, katakv.OutcomeNotApplied)
 	wantOutcome(t, c.Run(ctx, &pipeline), katakv.OutcomeUnknown)
 	_, err = c.Do(ctx, "EVAL", "redis.call('DECR', KEYS[1]) return redis.error_reply('ERR no')", 1, "source")
 	wantOutcome(t, err, katakv.OutcomeUnknown)
 	balance, err := c.Get(ctx, "source")
-	if string(balance) != "-3" || err != nil {
-		t.Errorf("after three debits: got %s, %v", balance, err)
+	if string(balance) != "-2" || err != nil {
+		t.Errorf("after two debits and a rollback: got %s, %v", balance, err)
 	}
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"strconv"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -23,7 +24,7 @@ type Change struct {
 	Revision katakv.Revision
 }
 
-// Condition is the condition of a conditional write. The zero value always holds.
+// Condition is the condition of a conditional write, or of [Batch.Require]. The zero value always holds.
 type Condition struct{ word string }
 
 // IfRevision holds if the record still has that revision: nobody has written it since. Revision zero means an absent
@@ -40,6 +41,19 @@ func IfAbsent() Condition { return Condition{"ABSENT"} }
 
 // IfPresent holds if the key exists, whatever its value.
 func IfPresent() Condition { return Condition{"PRESENT"} }
+
+// IfValue holds if the key is a string with that value, of up to 64 KiB. Like the next three conditions, it needs the
+// permission to read the key, and holds for no collection or JSON document.
+func IfValue(value []byte) Condition { return Condition{"=" + string(value)} }
+
+// IfNotValue holds if the key is absent, or is a string with another value.
+func IfNotValue(value []byte) Condition { return Condition{"!=" + string(value)} }
+
+// IfAtLeast holds if the value is an integer of at least n. An absent key counts as 0, as for [Commands.IncrBy].
+func IfAtLeast(n int64) Condition { return Condition{">=" + strconv.FormatInt(n, 10)} }
+
+// IfAtMost holds if the value is an integer of at most n. An absent key counts as 0.
+func IfAtMost(n int64) Condition { return Condition{"<=" + strconv.FormatInt(n, 10)} }
 
 func (c Condition) words() [][]byte {
 	if c.word == "" {

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"strconv"
 
 	"github.com/katakv/katakv"
@@ -15,10 +14,15 @@ type Unchanged struct {
 	Revision katakv.Revision
 }
 
-var errChanged = errors.New("the transaction was not executed: a key on which it depends has changed")
+// keyCondition is a condition of a transaction.
+type keyCondition struct {
+	key string
+	Condition
+}
 
 // Transact executes a batch as a transaction: all commands in order, or none, and no command of others in between. It
-// reports whether the conditions held; if one does not, nothing is executed, and that is no error:
+// reports whether the transaction was committed. If one of the given records has changed, that is no error, and the
+// caller reads again:
 //
 //	record, err := c.GetRecord(ctx, "user1:credit")
 //	...
@@ -29,12 +33,15 @@ var errChanged = errors.New("the transaction was not executed: a key on which it
 //
 // Any keys of one [Database] may be combined, but cost less with one hash tag, as in "{user1}:credit".
 //
-// A command that returns an error, such as an Incr of a word, changes nothing, and the others are executed all the
-// same: each Result has its own error, and the returned error sums them up as in [Commands.Run].
+// The transaction is rolled back if a condition of [Batch.Require] does not hold, if a command returns an error, as an
+// Incr of a word does, or if a conditional write such as [Batch.SetIf] is not applied. The error then matches
+// [ErrNotApplied], and wraps a [*RollbackError] that names the command and the key. Each Result has that error too,
+// also after a changed record.
 //
 // The transaction has one request id, so retries apply it only once. The values that it reads may then take 64 KiB
-// together. [WithoutRequestID] allows more, and so does a transaction that only reads.
-func (c Commands) Transact(ctx context.Context, b *Batch, conditions ...Unchanged) (bool, error) {
+// together. [WithoutRequestID] allows more, and so does a transaction that only reads. A rollback does not use up the
+// id of [RequestID]: a transaction with other conditions or commands may have it again.
+func (c Commands) Transact(ctx context.Context, b *Batch, unchanged ...Unchanged) (bool, error) {
 	const name = "transaction"
 	// Unlike Run, a transaction is a single write, so it may use the id of the RequestID option.
 	if err := b.start(""); err != nil {
@@ -45,21 +52,31 @@ func (c Commands) Transact(ctx context.Context, b *Batch, conditions ...Unchange
 			return false, b.failAll(refused(name, k.err))
 		}
 	}
+	var conditions []keyCondition
+	for _, u := range unchanged {
+		conditions = append(conditions, keyCondition{u.Key, IfRevision(u.Revision)})
+	}
+	conditions = append(conditions, b.conditions...)
 	calls := unfinished(b.calls) // commands without elements, such as an empty HMSet, already have their result
 	if len(calls)+len(conditions) == 0 {
 		b.setResults()
 		return true, nil
 	}
-	whole := c.transaction(calls, conditions)
+	whole := c.transaction(calls, conditions, rollBack)
 	c.runAll(ctx, []*call{whole})
 	if whole.err == nil && whole.value.IsNull() {
-		// As with EXEC, a null reply means that a condition did not hold.
-		_ = b.failAll(refused(name, errChanged))
+		// The request id has the reply to an earlier release's transaction, whose condition did not hold.
+		_ = b.failAll(refused(name, ErrConditionFailed))
 		return false, nil
 	}
 	whole.finishCommands(calls)
 	if whole.err != nil {
-		return false, b.failAll(whole.err)
+		condition := b.explainFailure(whole.err, conditions, calls)
+		err := b.failAll(whole.err)
+		if hasChanged := condition > 0 && condition <= len(unchanged); hasChanged {
+			return false, nil
+		}
+		return false, err
 	}
 	b.setResults()
 	if len(b.calls) == 0 {
@@ -94,40 +111,41 @@ func (b *Batch) failAll(err error) error {
 	return err
 }
 
+// onFailure says what a failed command does to its transaction.
+type onFailure bool
+
+const keepOthers, rollBack onFailure = false, true
+
 // transaction combines calls into a single KATA TRANSACTION call, which is a write if any of them is. The call is
 // routed by the first key, of the conditions if there are any. That key's leader coordinates with the other shards.
-func (c Commands) transaction(calls []*call, conditions []Unchanged) *call {
+//
+// KATA TRANSACTION does the work of WATCH, MULTI and EXEC in one command, and so needs no connection state. After the
+// routing key come the number of conditions, each condition with its key, and then each command, preceded by its number
+// of arguments.
+func (c Commands) transaction(calls []*call, conditions []keyCondition, mode onFailure) *call {
 	var first []byte
 	if len(conditions) > 0 {
-		first = []byte(conditions[0].Key)
+		first = []byte(conditions[0].key)
 	} else {
 		first = calls[0].key
 	}
-	writes, commands := false, make([][][]byte, len(calls))
-	for i, k := range calls {
+	args := append(text("KATA", "TRANSACTION"), first)
+	if mode == rollBack {
+		args = append(args, []byte("ROLLBACK"))
+	}
+	args = append(args, strconv.AppendInt(nil, int64(len(conditions)), 10))
+	for _, condition := range conditions {
+		args = append(args, []byte(condition.key), []byte(condition.word))
+	}
+	writes := false
+	for _, k := range calls {
 		writes = writes || k.writes
+		command := k.args
 		// The options' expiry applies to commands that set a key. setArgs is their form that accepts one.
-		if commands[i] = k.args; k.setArgs != nil && c.set.expiry != "" {
-			commands[i] = c.set.withExpiry(k.setArgs)
+		if k.setArgs != nil && c.set.expiry != "" {
+			command = c.set.withExpiry(k.setArgs)
 		}
-	}
-	return newCall(writes, first, transactionArgs(first, conditions, commands)...)
-}
-
-// transactionArgs encodes KATA TRANSACTION, which does the work of WATCH, MULTI and EXEC in one command and so needs no
-// connection state. After the routing key come the number of conditions, each condition's key and expected revision,
-// and then each command, preceded by its number of arguments.
-func transactionArgs(key []byte, conditions []Unchanged, commands [][][]byte) [][]byte {
-	args := append(text("KATA", "TRANSACTION"), key, strconv.AppendInt(nil, int64(len(conditions)), 10))
-	for _, c := range conditions {
-		seen := "ABSENT"
-		if c.Revision != 0 {
-			seen = c.Revision.String()
-		}
-		args = append(args, []byte(c.Key), []byte(seen))
-	}
-	for _, command := range commands {
 		args = append(append(args, strconv.AppendInt(nil, int64(len(command)), 10)), command...)
 	}
-	return args
+	return newCall(writes, first, args...)
 }

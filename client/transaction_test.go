@@ -13,25 +13,22 @@ import (
 func TestTransactionsAreSentAgain(t *testing.T) {
 	f := startScripted(t, 1, false)
 	c := f.open(nil)
-	f.on(inSequence("KATA ONCE", hangUp, "-UNKNOWN lost\r\n", "*3\r\n:8\r\n-ERR value is not an integer or out of range\r\n$-1\r\n"))
+	f.on(inSequence("KATA ONCE", hangUp, "-UNKNOWN lost\r\n", "-ROLLEDBACK operation 2 failed (wrong-type): no\r\n"))
 	var b client.Batch
-	n, wrong, none := b.Incr("{u}n"), b.Incr("{u}word"), b.Get("{u}none")
+	n, _, _, _ := b.Incr("{u}n"), b.SAdd("{u}nothing"), b.Incr("{u}word"), b.Get("{u}none")
+	b.Require("{u}n", client.IfAtLeast(-1))
+	b.Require("{u}any", client.Condition{})
 	done, err := c.Transact(t.Context(), &b, client.Unchanged{Key: "{u}n", Revision: katakv.NewRevision(12, 3)}, client.Unchanged{Key: "{u}new"})
-	if !done || err == nil || !strings.Contains(err.Error(), "1 of 3 parts failed") {
+	const want = `KATA TRANSACTION "{u}word": not applied after 3 attempts: command 3: WRONGTYPE no`
+	if done || !errors.Is(err, &katakv.Error{Code: katakv.CodeWrongType}) || err.Error() != want {
 		t.Errorf("got %v, %v", done, err)
 	}
-	if n, err := n.Value(); n != 8 || err != nil {
-		t.Errorf("got %d, %v", n, err)
-	}
-	if _, err := wrong.Value(); !errors.Is(err, client.ErrNotApplied) || !strings.Contains(err.Error(), "not an integer") {
-		t.Errorf("got %v", err)
-	}
-	if value, err := none.Value(); value != nil || err != nil {
-		t.Errorf("got %q, %v", value, err)
+	if _, err := n.Value(); !errors.Is(err, client.ErrNotApplied) {
+		t.Errorf("the command before the failed one has %v", err)
 	}
 	seen := f.take()
 	if len(seen) != 3 || seen[0] != seen[1] || seen[1] != seen[2] ||
-		!strings.HasSuffix(seen[0], " KATA TRANSACTION {u}n 2 {u}n 12-3 {u}new ABSENT 3 INCRBY {u}n 1 3 INCRBY {u}word 1 2 GET {u}none") {
+		!strings.HasSuffix(seen[0], " KATA TRANSACTION {u}n ROLLBACK 3 {u}n 12-3 {u}new ABSENT {u}n >=-1 3 INCRBY {u}n 1 3 INCRBY {u}word 1 2 GET {u}none") {
 		t.Errorf("sent %q", seen)
 	}
 	if _, err := c.Transact(t.Context(), &b); !errors.Is(err, client.ErrNotApplied) {
@@ -47,6 +44,10 @@ func TestTransactionsThatAreNotExecuted(t *testing.T) {
 		want   error
 	}{
 		{"$-1\r\n", nil},
+		{"-ROLLEDBACK condition 1 does not hold\r\n", nil},
+		{"-ROLLEDBACK the condition of operation 1 does not hold\r\n", client.ErrConditionFailed},
+		{"-ROLLEDBACK condition 2 does not hold\r\n", client.ErrNotApplied},
+		{"-ERR KATA TRANSACTION: the number of watched keys is wrong\r\n", client.ErrNotApplied},
 		{"-CROSSSLOT no\r\n", client.ErrNotApplied},
 		{"*2\r\n:1\r\n:2\r\n", client.ErrUnknown},
 		{"+OK\r\n", client.ErrUnknown},
@@ -66,4 +67,36 @@ func TestTransactionsThatAreNotExecuted(t *testing.T) {
 	if done, err := c.Transact(t.Context(), new(client.Batch)); !done || err != nil || len(f.take()) > 0 {
 		t.Errorf("nothing at all: got %v, %v", done, err)
 	}
+}
+
+func TestRunRefusesConditions(t *testing.T) {
+	f := startScripted(t, 1, false)
+	c := f.open(nil)
+	f.take()
+	var b client.Batch
+	b.Incr("n")
+	b.Require("n", client.IfAtMost(9))
+	if err := c.Run(t.Context(), &b); !errors.Is(err, client.ErrNotApplied) || len(f.take()) > 0 {
+		t.Errorf("got %v, want a refusal and no command", err)
+	}
+}
+
+func TestConditionalWrites(t *testing.T) {
+	c, ctx := openReal(t), t.Context()
+	applied := func(change client.Change, err error) (bool, error) { return change.Applied, err }
+	check(t, "not a value", true)(applied(c.SetIf(ctx, "state", []byte("new"), client.IfNotValue(nil))))
+	check(t, "another value", false)(applied(c.SetIf(ctx, "state", []byte("sent"), client.IfValue([]byte("paid")))))
+	check(t, "the value", true)(applied(c.SetIf(ctx, "state", []byte("paid"), client.IfValue([]byte("new")))))
+
+	var b client.Batch
+	b.Set("other", nil)
+	b.SetIf("state", []byte("new"), client.IfAbsent())
+	done, err := c.Transact(ctx, &b)
+	failure, ok := errors.AsType[*client.RollbackError](err)
+	if done || !ok || *failure != (client.RollbackError{Command: 2, Key: "state", Err: client.ErrConditionFailed}) {
+		t.Errorf("a failed SetIf: got %v, %v", done, err)
+	}
+	check(t, "the write before it", int64(0))(c.Exists(ctx, "other"))
+	check(t, "no number", false)(applied(c.DeleteIf(ctx, "state", client.IfAtMost(1))))
+	check(t, "deletion", true)(applied(c.DeleteIf(ctx, "state", client.IfValue([]byte("paid")))))
 }

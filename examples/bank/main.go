@@ -43,7 +43,7 @@ func main() {
 	fmt.Printf("transferred %d from %s to %s\n", *amount, *from, *to)
 }
 
-// transfer commits only if neither account has changed since it was read, and otherwise starts over.
+// transfer commits only if the debited account has not changed since it was read, and otherwise starts over.
 func transfer(ctx context.Context, c *client.Client, from, to string, amount int64) error {
 	for {
 		funds, source, err := balance(ctx, c, from)
@@ -53,16 +53,11 @@ func transfer(ctx context.Context, c *client.Client, from, to string, amount int
 		if funds < amount {
 			return fmt.Errorf("insufficient funds: %s has %d", from, funds)
 		}
-		// As in Redis, a failed command does not roll back the others, so check that the target is an account too.
-		_, target, err := balance(ctx, c, to)
-		if err != nil {
-			return err
-		}
 
 		var b client.Batch
 		b.IncrBy(from, -amount)
-		b.IncrBy(to, amount)
-		if committed, err := c.Transact(ctx, &b, source, target); committed || err != nil {
+		b.IncrBy(to, amount) // if this fails, the debit is rolled back
+		if committed, err := c.Transact(ctx, &b, source); committed || err != nil {
 			return err
 		}
 	}

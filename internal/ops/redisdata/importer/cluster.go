@@ -46,18 +46,31 @@ func (c clusterTarget) Executor(database int) remote.Executor {
 	return c.client.With(client.Database(database), client.WithoutRequestID()).Do
 }
 
-// Transact executes commands on the cluster as one transaction. If the transaction ran but one of its commands failed,
-// the error includes [remote.ErrPartial], because the other commands are not rolled back.
+// Transact executes commands on the cluster as one transaction, without a rollback, as a Redis target does. That also
+// works below [feature.Rollbacks]. If one of the commands failed, the error includes [remote.ErrPartial].
 func (c clusterTarget) Transact(ctx context.Context, database int, commands [][]any) error {
-	var batch client.Batch
-	for _, args := range commands {
-		batch.Do(args...)
+	if len(commands) == 0 {
+		return nil
 	}
-	executed, err := c.client.With(client.Database(database)).Transact(ctx, &batch)
-	if executed && err != nil {
-		return errors.Join(remote.ErrPartial, err)
+	args := []any{"KATA", "TRANSACTION", routingKey(commands[0]), 0}
+	for _, command := range commands {
+		args = append(append(args, len(command)), command...)
+	}
+	replies, err := c.client.With(client.Database(database)).Do(ctx, args...)
+	for _, reply := range replies.Elems {
+		if reply.Err() != nil {
+			return errors.Join(remote.ErrPartial, reply.Err())
+		}
 	}
 	return err
+}
+
+// routingKey returns the key of a command that writes one. A wrong guess only costs a redirect.
+func routingKey(command []any) any {
+	if name, _ := command[0].(string); name == "XGROUP" {
+		return command[2]
+	}
+	return command[1]
 }
 
 func (c clusterTarget) TransactAll(ctx context.Context, database int, transactions [][][]any) []error {
