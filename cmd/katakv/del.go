@@ -16,7 +16,7 @@ import (
 
 // delFlags are the flags of del.
 type delFlags struct {
-	dataFlags
+	writeFlags
 	inSteps bool
 }
 
@@ -30,11 +30,15 @@ func newDelCommand() *cobra.Command {
 A range needs --prefix, or both --from and --to, and none of them may be empty. Its deletion is atomic if all its keys
 have one hash tag, or the database is not 0. Other ranges are deleted in steps.`,
 		Example: `  katakv del user:101 user:102
+  katakv del lock:printer --if-value me
   katakv del --prefix '{user1}:'
   katakv del --from event:2029 --to event:2030`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if !hasRangeFlags(cmd) {
 				return cobra.MinimumNArgs(1)(cmd, args)
+			}
+			if len(f.conditions) > 0 || f.key != nil {
+				return errors.New("the deletion of a range takes no conditions: name the keys")
 			}
 			if len(args) > 0 {
 				return errors.New("name either keys or a range")
@@ -72,7 +76,7 @@ func (f *delFlags) delete(cmd *cobra.Command, keys []string) (int64, error) {
 	for _, key := range keys {
 		command = append(command, key)
 	}
-	reply, err := f.write(cmd.Context(), command...)
+	reply, err := f.writeIf(cmd.Context(), keys, command...)
 	return reply.Int, err
 }
 

@@ -7,12 +7,13 @@ import (
 )
 
 func newIncrCommand() *cobra.Command {
-	var f dataFlags
+	var f writeFlags
 	cmd := &cobra.Command{
 		Use:   "incr KEY [BY]",
 		Short: "Increment a counter and print its new value",
 		Example: `  katakv incr visits
-  katakv incr stock -- -3`,
+  katakv incr stock -- -3
+  katakv incr stock --if-at-least 3 -- -3`,
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			by := int64(1)
@@ -22,7 +23,7 @@ func newIncrCommand() *cobra.Command {
 					return usagef("%q is not a 64-bit integer", args[1])
 				}
 			}
-			reply, err := f.write(cmd.Context(), "INCRBY", args[0], by)
+			reply, err := f.writeIf(cmd.Context(), args[:1], "INCRBY", args[0], by)
 			if err != nil {
 				return err
 			}

@@ -11,16 +11,21 @@ import (
 )
 
 func newPutCommand() *cobra.Command {
-	var f dataFlags
+	var f writeFlags
 	var ttl time.Duration
 	cmd := &cobra.Command{
 		Use:   "put KEY VALUE|-",
 		Short: "Set a key to a value",
 		Long: `Set a key to a value. With "-" the value is read from standard input. The command succeeds once a
-majority of the shard's replicas have the value on disk; an error says whether the write may have been applied.`,
+majority of the shard's replicas have the value on disk; an error says whether the write may have been applied.
+
+With --if flags, the value is written only if all conditions hold. Otherwise the exit code is 1, and the error
+names the key.`,
 		Example: `  katakv put user:101 '{"name":"Alice"}'
   katakv put photo:7 - < photo.jpg
   katakv put session:9 Alice --ttl 30m
+  katakv put order:7 shipped --if-value paid
+  katakv put order:7 shipped --if-key payment:7 --if-present
   katakv put user:101 Bob --journey --otlp trace.json`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -41,7 +46,7 @@ majority of the shard's replicas have the value on disk; an error says whether t
 				}
 				command = append(command, "PX", ttl.Milliseconds())
 			}
-			reply, err := f.write(cmd.Context(), command...)
+			reply, err := f.writeIf(cmd.Context(), args[:1], command...)
 			if err != nil {
 				return err
 			}
