@@ -76,7 +76,7 @@ func TestClientTransactsThroughSplitsAndKilledLeaders(t *testing.T) {
 	}
 }
 
-// transfer moves one coin, if nobody else moves one at the same time.
+// transfer moves one coin, if nobody else moves one at the same time. It also sends a transaction that is rolled back.
 func transfer(t *testing.T, bank client.Commands) bool {
 	mine, err := bank.GetRecord(t.Context(), "mine")
 	if err != nil {
@@ -88,10 +88,17 @@ func transfer(t *testing.T, bank client.Commands) bool {
 	b.Set("mine", []byte(strconv.Itoa(left-1)))
 	b.Incr("yours")
 	b.Append("log", []byte("."))
+	b.Require("mine", client.IfValue(mine.Value))
 	done, err := bank.Transact(t.Context(), &b, client.Unchanged{Key: "mine", Revision: mine.Revision})
 	if err != nil {
 		t.Error(err)
 	}
+	var spoiled client.Batch
+	spoiled.Incr("yours")
+	spoiled.Append("log", []byte("!"))
+	spoiled.Incr("log")
+	committed, err := bank.Transact(t.Context(), &spoiled)
+	wantRollback(t, committed, err, 3, "log")
 	return done
 }
 

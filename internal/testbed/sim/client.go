@@ -196,7 +196,7 @@ func (cl *client) replied(attempt int, p *pipeline, calls []router.Call, token s
 // operations.
 func wasExecuted(err *katakv.Error) bool {
 	return subcode.Public(err.Code) == katakv.CodeInvalid || err.Code == katakv.CodeWrongType ||
-		err.Code == katakv.CodeTooLarge || err.Code == katakv.CodeFull
+		err.Code == katakv.CodeTooLarge || err.Code == katakv.CodeFull || err.Code == katakv.CodeRolledBack
 }
 
 // finishPipeline records the outcomes of a pipeline. Then it schedules the next one, or resends the operations that are

@@ -77,6 +77,8 @@ type bookkeeper struct {
 	ledger *ledger
 	// untraced is the [atomicCommands.untraced] of its transactions.
 	untraced bool
+	// transfers counts those that it has begun.
+	transfers int
 }
 
 func (b *bookkeeper) act() {
@@ -154,6 +156,11 @@ func (l *ledger) record(op *check.Operation, a *requestResult) {
 // transfer moves money between two accounts, by a transaction or a script.
 func (b *bookkeeper) transfer() {
 	from, to, amount := workload.DrawTransfer(b.rng, len(b.ledger.accounts), largestDelta)
+	b.transfers++
+	if b.rollsBack() && b.transfers%spoiledEvery == 0 {
+		b.spoilTransfer(b.ledger.accounts[from], b.ledger.accounts[to])
+		return
+	}
 	b.execute([]check.Operation{
 		{Kind: check.IncrBy, Keys: b.ledger.accounts[from : from+1], Delta: -amount},
 		{Kind: check.IncrBy, Keys: b.ledger.accounts[to : to+1], Delta: amount},
@@ -244,17 +251,27 @@ func (l *ledger) inOneDatabase(steps []check.Operation) bool {
 func (b *bookkeeper) sendTransaction(
 	commands []command.Operation, watched []check.Watched, ended func(requestResult),
 ) {
-	t, spread := txn.Transaction{DB: b.db, Commands: commands}, &atomicCommands{commands: commands}
-	spread.untraced = b.untraced
+	spread := &atomicCommands{commands: commands, untraced: b.untraced}
 	for _, w := range watched {
 		seen := txn.Watched{Key: []byte(w.Key), Revision: katakv.Revision(w.Revision)}
-		t.Watched = append(t.Watched, seen)
 		spread.watched = append(spread.watched, txn.WatchedIn{DB: b.ledger.databases[w.Key], Watched: seen})
+	}
+	b.sendCommands(spread, b.rollsBack(), asWatch(ended))
+}
+
+// sendCommands sends a transaction as it is if the keys are in several slots, and otherwise as one operation.
+func (b *bookkeeper) sendCommands(spread *atomicCommands, rollsBack bool, ended func(requestResult)) {
+	t := txn.Transaction{DB: b.db, Commands: spread.commands, RollsBack: rollsBack}
+	for _, w := range spread.watched {
+		t.Watched = append(t.Watched, w.Watched)
 	}
 	op, _ := t.Operation()
 	if b.ledger.databases == nil {
 		b.send(maxPatience, op, ended)
 		return
+	}
+	if rollsBack {
+		spread = spread.numbered()
 	}
 	b.start(&request{atomic: spread, patience: maxPatience, done: ended}, op.Writes())
 }

@@ -25,7 +25,7 @@ const defaultThink = 400 * time.Millisecond
 func LoadNames() []string {
 	return []string{
 		"bursts", "caching", "collections", "documents", "evicting", "expiring", "jobs", "leaderboard", "ledger",
-		"sessions", "spread-ledger", "streams", "watching", "workers",
+		"rollbacks", "sessions", "spread-ledger", "streams", "watching", "workers",
 	}
 }
 
