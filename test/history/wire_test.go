@@ -138,15 +138,17 @@ func (op *operation) receive(ctx context.Context, conn *client.Conn) {
 	}
 }
 
-// fitsHTTP reports whether HTTP can express the operation.
+// fitsHTTP reports whether HTTP can express the operation. It cannot if a command may fail, as RENAME of an absent key
+// does: HTTP would roll the others back, which the model does not.
 func (op *operation) fitsHTTP() bool {
 	isKeyless := func(c command) bool { return c.keys() == nil }
+	mayFail := slices.ContainsFunc(op.commands, func(c command) bool { return c[0] == "RENAME" })
 	switch op.form {
 	case single:
 		first := op.commands[0]
-		return op.timeout == 0 && (first[0] == "KEYS" || !isKeyless(first))
+		return op.timeout == 0 && !mayFail && (first[0] == "KEYS" || !isKeyless(first))
 	case multi:
-		return !slices.ContainsFunc(op.commands, isKeyless)
+		return !mayFail && !slices.ContainsFunc(op.commands, isKeyless)
 	}
 	return true
 }
@@ -208,7 +210,7 @@ func transact(addr string, commands []command) ([]any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var response struct{ Results []struct{ Reply, Error any } }
+	var response struct{ Results []struct{ Reply any } }
 	err = json.Unmarshal(body, &response)
 	if err != nil || len(response.Results) != len(commands) {
 		return nil, fmt.Errorf("got the results %s", body)
@@ -216,9 +218,6 @@ func transact(addr string, commands []command) ([]any, error) {
 	replies := make([]any, len(commands))
 	for i, result := range response.Results {
 		replies[i] = result.Reply
-		if result.Error != nil {
-			replies[i] = result.Error
-		}
 		if streams, ok := replies[i].([]any); ok && commands[i][0] == "XREAD" {
 			replies[i] = pairs(streams)
 		}
