@@ -42,14 +42,14 @@ func (r *Record) Append(dst []byte) []byte {
 	return append(append(dst, 1), r.Value...)
 }
 
-// usualOverhead is about how many bytes a packed record takes beside its key and value.
-const usualOverhead = 16
+// UsualOverhead is about how many bytes a packed record takes beside its key and value.
+const UsualOverhead = 16
 
 // Pack returns records in their packed form.
 func Pack(records []Record) []byte {
 	size := 0
 	for i := range records {
-		size += usualOverhead + len(records[i].Key) + len(records[i].Value)
+		size += UsualOverhead + len(records[i].Key) + len(records[i].Value)
 	}
 	packed := make([]byte, 0, size)
 	for i := range records {

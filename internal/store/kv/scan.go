@@ -3,7 +3,6 @@ package kv
 import (
 	"bytes"
 	"errors"
-	"slices"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyrange"
@@ -184,7 +183,8 @@ func (s *scanner) take(engineKey, data []byte) bool {
 		s.page.Large, record.Value = record.Value, nil
 	}
 	if s.page.Count == 0 {
-		s.page.Packed = slices.Grow(s.page.Packed, min(2*min(size, s.Bytes)*s.Count, maxGuessedPageBytes))
+		guess := (min(size, s.Bytes) + keyrange.UsualOverhead) * s.Count
+		s.page.Packed = make([]byte, 0, min(guess, maxGuessedPageBytes))
 	}
 	s.page.Packed = record.Append(s.page.Packed)
 	s.page.Count++

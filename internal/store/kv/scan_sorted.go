@@ -11,8 +11,8 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// maxSortedKeys limits a database other than 0 that is listed in key order, because each page reads all its keys. That
-// takes some tenths of a second. It is a variable so that tests can lower it.
+// maxSortedKeys limits a database other than 0 that is listed in key order, because each page reads all its keys. It is
+// a variable so that tests can lower it.
 var maxSortedKeys = 1_000_000
 
 // maxAscendingRun is how many keys of a slot a descending scan takes from below. It reads the rest from above, which

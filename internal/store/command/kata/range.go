@@ -38,7 +38,8 @@ var _ = Commands.Add(RangeSpec, &command.Spec{
 		"the deletion is allowed",
 })
 
-// An atomic deletion holds up its core, and must fit into one log entry. These limits keep it near 100 ms.
+// An atomic deletion must fit into one log entry. These limits also keep it from holding up its core for over some
+// tenths of a second.
 const (
 	// MaxDeletedKeys limits the keys that it visits: those of the range in database 0, and otherwise all.
 	MaxDeletedKeys = 50_000
