@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -191,6 +192,30 @@ func TestRangeDeletionIsObserved(t *testing.T) {
 		if !strings.Contains(event, ":del\r\n") || !strings.Contains(event, key) || !strings.Contains(string(changes.Body), `"deleted"`) {
 			t.Errorf("%s: got the event %q and the changes %s", key, event, changes.Body)
 		}
+	}
+}
+
+func TestRangesOfARestrictedClient(t *testing.T) {
+	t.Parallel()
+	addr := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 2}).Nodes[0].Plain
+	admin := harness.Dial(t, addr)
+	harness.Do(t, admin, "MSET", "app:1", "x", "app:2", "x", "apple", "x")
+	harness.Do(t, admin, "ACL", "SETUSER", "app", "on", ">secret", "~app:*", "+get", "+scan", "+del", "+cluster", "+kata|session")
+	c, err := client.Open(t.Context(), client.Config{Addresses: []string{addr}, User: "app", Password: "secret"})
+	check(t, err)
+	defer c.Close()
+	if got := keysOfRange(t, c.Commands, client.Prefix("app").Reverse()); !slices.Equal(got, []string{"app:2", "app:1"}) {
+		t.Errorf("got the keys %q", got)
+	}
+	for _, deleteRange := range []func(context.Context, client.Range) (int64, error){c.DeleteRange, c.DeleteRangeInSteps} {
+		_, err := deleteRange(t.Context(), client.Prefix("app"))
+		if !errors.Is(err, client.ErrNotApplied) || !strings.Contains(err.Error(), "NOPERM") {
+			t.Errorf("deleting too much: got %v", err)
+		}
+	}
+	deleted, err := c.DeleteRange(t.Context(), client.Prefix("app:"))
+	if left := harness.Do(t, admin, "DBSIZE").Int; deleted != 2 || err != nil || left != 1 {
+		t.Errorf("deleted %d keys (%v), and left %d", deleted, err, left)
 	}
 }
 

@@ -13,11 +13,14 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/api/httpapi"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/testbed/require"
@@ -250,6 +253,35 @@ func TestListingAsksForTheRestOfASplitShard(t *testing.T) {
 	if got, want := d.list("/v1/kv").order, slices.Sorted(maps.Keys(values)); !slices.Equal(got, want) {
 		t.Errorf("got %d keys, want %d in order", len(got), len(want))
 	}
+}
+
+// A listing holds no page while it waits for memory, whether its values come with its keys or are fetched afterwards.
+func TestListingWaitsForMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		memory := account.New(account.Limits{Replies: 4 << 20})
+		d := openInMemory(t, httpapi.Config{Memory: memory, MemoryWait: time.Second})
+		value := strings.Repeat("v", 200<<10)
+		for _, key := range []string{"{t}1", "{t}2", "{t}3"} {
+			d.ask("PUT", "/v1/kv/"+key, value).want(t, "PUT", http.StatusOK, "")
+		}
+		for _, target := range []string{"/v1/kv?prefix={t}", "/v1/kv?reverse=true", "/v1/kv?prefix={t}&order=stored"} {
+			other := memory.Replies.Reserve()
+			other.Force(2 * other.Limit())
+			d.ask("GET", target, "").want(t, target, http.StatusServiceUnavailable, "busy with large values")
+			d.ask("GET", target+"&values=false", "").want(t, "a small page", http.StatusOK, `"end":true`)
+			answered := make(chan answer)
+			go func() { answered <- d.ask("GET", target, "") }()
+			synctest.Wait()
+			other.Release()
+			if got := parseListing(t, (<-answered).body); len(got.order) != 3 || got.values["{t}2"] != value {
+				t.Errorf("%s: got the keys %q, or a wrong value", target, got.order)
+			}
+			synctest.Wait()
+			if used := memory.Replies.Used(); used != 0 {
+				t.Errorf("%s: %d bytes are still reserved", target, used)
+			}
+		}
+	})
 }
 
 func TestDeletionThatIsRefused(t *testing.T) {
