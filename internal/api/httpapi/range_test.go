@@ -228,6 +228,18 @@ func TestRangesModel(t *testing.T) {
 	}
 }
 
+// Bounds may leave room for a single key. That does not put the slots of database 0 in key order.
+func TestRangeOfOneKey(t *testing.T) {
+	d := open(t, httpapi.Config{})
+	d.fill(100)
+	d.ask("PUT", "/v1/kv/k", "x").want(t, "PUT", http.StatusOK, "")
+	for _, query := range []string{"from=k&to=k%00", "from=k&to=k%00&reverse=true", "prefix=k&reverse=true&start=k%00"} {
+		if got := d.list("/v1/kv?" + query).order; !slices.Equal(got, []string{"k"}) {
+			t.Errorf("%s: got the keys %q", query, got)
+		}
+	}
+}
+
 // A long listing takes several rounds, the later ones large.
 func TestLongListingIsInOrder(t *testing.T) {
 	m := rangeModel{testAPI: open(t, httpapi.Config{})}

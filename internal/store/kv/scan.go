@@ -88,7 +88,7 @@ func (s *scanner) spanOf(slots slot.Range) engine.Span {
 	return span
 }
 
-// readInOrder reads keys that are stored in key order: those of one slot of database 0, or a single key.
+// readInOrder reads keys that are stored in key order: those of one slot of database 0, or one key of another.
 func (s *scanner) readInOrder() error {
 	span := s.spanOf(s.Slots)
 	if s.read.database != 0 {

@@ -44,7 +44,10 @@ func StartAfter(database uint8, key []byte) []byte {
 
 // Sorts reports whether the shard must select and sort the records, because it stores them in another order.
 func (s *Scan) Sorts(database uint8) bool {
-	isInOrder := database == 0 && s.Slots.Len() == 1 || s.IsOneKey()
+	isInOrder := s.Slots.Len() == 1
+	if database != 0 {
+		isInOrder = s.IsOneKey()
+	}
 	return s.Order != keyrange.Stored && !isInOrder
 }
 
