@@ -52,9 +52,15 @@ func TestRangesInGo(t *testing.T) {
 				r    client.Range
 				want []string
 			}{
-				{all, keys}, {all.Reverse().KeysOnly(), reversed}, {all.Limit(1050), keys[:1050]}, {all.Limit(0), nil},
-				{client.Between(keys[5], keys[9]), keys[5:9]}, {all.To(keys[9]).Reverse().Limit(2), []string{keys[8], keys[7]}},
-				{all.After(keys[1097]), keys[1098:]}, {all.Reverse().After(keys[1]), keys[:1]}, {all.To(""), nil},
+				{all, keys},
+				{all.Reverse().KeysOnly(), reversed},
+				{all.Limit(1050), keys[:1050]},
+				{all.Limit(0), nil},
+				{client.Between(keys[5], keys[9]), keys[5:9]},
+				{all.To(keys[9]).Reverse().Limit(2), []string{keys[8], keys[7]}},
+				{all.After(keys[1097]), keys[1098:]},
+				{all.Reverse().After(keys[1]), keys[:1]},
+				{all.To(""), nil},
 			} {
 				if got := keysOfRange(t, c, tt.r); !slices.Equal(got, tt.want) {
 					t.Errorf("%s, prefix %q, range %d: got %d keys, want %d in order", name, prefix, i, len(got), len(tt.want))

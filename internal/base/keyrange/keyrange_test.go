@@ -73,8 +73,15 @@ func TestCheckDeletion(t *testing.T) {
 		}
 	}
 	for _, r := range []keyrange.Range{
-		{}, {Prefix: empty}, {From: a}, {To: b}, {From: empty, To: b}, {Prefix: a, To: empty}, {From: b, To: a},
-		{Prefix: empty, From: a, To: b}, {Prefix: []byte(strings.Repeat("a", katakv.MaxKeyBytes+1))},
+		{},
+		{Prefix: empty},
+		{From: a},
+		{To: b},
+		{From: empty, To: b},
+		{Prefix: a, To: empty},
+		{From: b, To: a},
+		{Prefix: empty, From: a, To: b},
+		{Prefix: []byte(strings.Repeat("a", katakv.MaxKeyBytes+1))},
 	} {
 		if r.CheckDeletion() == nil {
 			t.Errorf("%.20q may be deleted", r)

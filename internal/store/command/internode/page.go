@@ -14,7 +14,10 @@ import (
 )
 
 // A usual page has up to PageRecords, whose keys and values take up to PageBytes. A core reads that in a millisecond.
-const PageRecords, PageBytes = 1024, 256 << 10
+const (
+	PageRecords = 1024
+	PageBytes   = 256 << 10
+)
 
 // Scan asks one shard for a [Page]: the first records within some bounds, in some order.
 type Scan struct {
