@@ -172,9 +172,9 @@ func TestUpgradeNodeByNode(t *testing.T) {
 	if _, err := conn.Do(t.Context(), "BF.RESERVE", "filter", 0.01, 100, 4); err == nil || !strings.Contains(err.Error(), "feature level 17") {
 		t.Errorf("a feature of the next level with an old node: got %v", err)
 	}
-	const transfer = `{"do":[{"add":{"key":"debited","by":-1}},{"add":{"key":"indexed:1"}}]}`
-	if answer, err := harness.HTTPDo("POST", r.Nodes[0].HTTP, "/v1/kv", []byte(transfer)); err != nil || answer.Status != 501 {
-		t.Errorf("a transaction that must roll back, with an old node: got %d %s, %v", answer.Status, answer.Body, err)
+	const transfer = `{"do":[{"add":{"key":"debited","by":-1}},{"add":{"key":"credited"}}]}`
+	if answer, err := harness.HTTPDo("POST", r.Nodes[0].HTTP, "/v1/kv", []byte(transfer)); err != nil || answer.Status != 200 {
+		t.Errorf("a transfer with an old node: got %d %s, %v", answer.Status, answer.Body, err)
 	}
 	wantSuccess(t, "backup", mixedBackup, "--addr", r.Nodes[0].HTTP)
 	r.wantRestored(t, mixedBackup)

@@ -43,6 +43,7 @@ func (x *exchange) transact() *Problem {
 	if err != nil {
 		return problemOf(err)
 	}
+	// During an upgrade, transactions go on working as on the older nodes, which cannot roll back.
 	t.DB, t.RollsBack = x.database, x.topology.Map.FeatureLevel >= feature.Rollbacks
 	problem = x.checkTransaction(t)
 	if problem != nil {
@@ -175,10 +176,9 @@ func (x *exchange) checkTransaction(t *txn.Transaction) *Problem {
 		if err := limits.CheckKey(w.Key); err != nil {
 			return problemOf(err)
 		}
-	}
-	if !t.RollsBack && t.NeedsRollback() {
-		return problemOf(command.FeatureLevelError(
-			"a transaction that may have to roll back, or that compares values,", feature.Rollbacks, level))
+		if w.Predicate != "" && !t.RollsBack {
+			return problemOf(command.FeatureLevelError("this condition", feature.Rollbacks, level))
+		}
 	}
 	return nil
 }

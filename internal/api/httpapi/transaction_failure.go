@@ -26,14 +26,6 @@ func failureOf(t *txn.Transaction, reply *command.Reply, writes bool) *Problem {
 	case reply.Kind != command.ReplyArray || len(reply.Array) != len(t.Commands):
 		return WriteProblemOf(katakv.Errorf(katakv.CodeInternal,
 			"%d answers to %d operations", len(reply.Array), len(t.Commands)))
-	case t.RollsBack:
-		return nil
-	}
-	// The transaction needs no rollback: if an operation has failed, none has written.
-	for i := range t.Commands {
-		if err := txn.Failure(i+1, &t.Commands[i], &reply.Array[i]); err != nil {
-			return rollbackProblem(t, err)
-		}
 	}
 	return nil
 }

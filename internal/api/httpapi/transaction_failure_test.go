@@ -145,25 +145,20 @@ func TestConditionsOnValues(t *testing.T) {
 	})
 }
 
-// Older nodes cannot roll back, so only transactions that never need it are accepted.
+// Older nodes cannot roll back, so transactions work as they do there.
 func TestTransactionsDuringAnUpgrade(t *testing.T) {
 	inEachPlacement(t, func(_ *testing.T, b bank) {
 		b.node.topology.Map.FeatureLevel = feature.Rollbacks - 1
 		for _, body := range []string{
-			`{"do":[` + debit + `,{"add":{"key":"@b"}}]}`,
-			`{"do":[` + debit + `,{"get":{"key":"@hash"}}]}`,
-			`{"do":[{"put":{"key":"@a","value":"1"}},{"run":["KATA","SET","@b","x","IF","ABSENT"]}]}`,
-			`{"do":[{"run":["EVAL","redis.call('del',KEYS[1]) return redis.error_reply('no')",1,"@a"]}]}`,
 			`{"if":[{"key":"@a","value":"10"}],"do":[` + debit + `]}`,
 			`{"do":[{"run":["KATA","SET","@a","x","IF","=10"]}]}`,
 		} {
 			b.post(body, "", 501, "needs feature level 17, but the cluster is at 16")
 		}
 		b.revision("a", "10")
-		b.post(`{"do":[{"add":{"key":"@b"}}]}`, "", 400, `"operation":1`)
-		b.post(`{"do":[{"get":{"key":"@a"}},{"get":{"key":"@hash"}}]}`, "", 409, `"operation":2`)
 		b.post(`{"if":[{"key":"@b","absent":true}],"do":[`+debit+`]}`, "", 412, "condition-failed")
-		b.post(`{"do":[`+debit+`,{"run":["KATA","TYPE","@a"]}]}`, "", 200, `{"sum":7}`)
+		b.post(`{"do":[`+debit+`,{"add":{"key":"@b"}}]}`, "", 200, `{"error":{"code":"invalid"`)
+		b.revision("a", "7")
 		b.post(`{"if":[{"key":"@c","absent":true}],"do":[{"put":{"key":"@c","value":"1"}},{"delete":{"key":"@b"}}]}`, "", 200, "")
 	})
 }

@@ -33,6 +33,8 @@ export function parseFields(text) {
 async function run(database, ...commands) {
   const body = JSON.stringify({ do: commands.map((command) => ({ run: command })) });
   const { results } = await (await ask(`v1/kv?database=${database}`, { method: 'POST', body })).json();
+  const { error } = results.find((result) => result.error) ?? {};
+  if (error) throw new Error(error.message);
   return results.map((result) => result.reply);
 }
 

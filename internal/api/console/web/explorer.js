@@ -1,6 +1,6 @@
 // The key explorer: where a key is stored, the state of each replica, reading and writing.
 
-import { ask, askJSON, keyPath, now, root } from './api.js';
+import { Problem, ask, askJSON, keyPath, now, root } from './api.js';
 import { documentPath, documentType, hideDocument, receiveDocument, showDocument, showsDocument, showsSelection } from './document.js';
 import { byID, bytes as size, count, el, node, plural, say, shard, users } from './dom.js';
 import { Key } from './escape.js';
@@ -299,6 +299,8 @@ async function transact(asked, commands) {
   const all = [...commands, ['KATA', 'TYPE', at]]; // the last command returns the new revision
   const body = { if: [{ keyBase64: at.base64, ...(revision ? { revision } : { absent: true }) }], do: all.map((run) => ({ run })) };
   const { results } = await (await travel('POST', { body: JSON.stringify(body) }, `v1/kv?database=${asked.database}`)).json();
+  const { error } = results.find((result) => result.error) ?? {};
+  if (error) throw new Problem(error.message, error.code, error.outcome);
   return results.at(-1).reply?.[1] ?? '';
 }
 

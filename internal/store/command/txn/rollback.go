@@ -2,7 +2,6 @@ package txn
 
 import (
 	"encoding/binary"
-	"slices"
 
 	"github.com/zeebo/xxh3"
 
@@ -23,31 +22,6 @@ func (t *Transaction) number() {
 	for i := range t.Commands {
 		t.Commands[i].Ordinal = uint32(i + 1)
 	}
-}
-
-// NeedsRollback reports whether the transaction could take effect in part without [Transaction.RollsBack], or has
-// conditions that only exist with it.
-func (t *Transaction) NeedsRollback() bool {
-	if slices.ContainsFunc(t.Watched, func(w Watched) bool { return w.Predicate != "" }) {
-		return true
-	}
-	writes := 0
-	for i := range t.Commands {
-		if t.Commands[i].Writes() {
-			writes++
-		}
-	}
-	// A command that fails has written nothing itself, but a script may return an error after its writes.
-	return slices.ContainsFunc(t.Commands, func(op command.Operation) bool {
-		isOnlyWrite := writes == 1 && op.Writes() && !op.MayHaveScripts()
-		return writes > 0 && !isOnlyWrite && !alwaysSucceeds(&op)
-	})
-}
-
-// alwaysSucceeds reports whether a command with valid arguments returns no error, whatever its keys hold.
-func alwaysSucceeds(op *command.Operation) bool {
-	name := op.Spec.FullName()
-	return op.OnlyOverwrites() || name == "del" || name == "kata|type"
 }
 
 // Failure returns the error of a transaction whose command op, at a position from 1, has got a reply. It returns nil if
