@@ -32,6 +32,7 @@ type Node struct {
 	Memory *account.Account
 
 	inflight       inflight
+	joins          joinLimiter
 	writePacer     writePacer
 	readingScripts chan struct{} // has a token for each running script that only reads
 	replyLoops     replyLoops

@@ -183,17 +183,6 @@ func (n *Node) executePipeline(ctx context.Context, batch *router.Batch) {
 	n.executeStages(ctx, &sequence)
 }
 
-// executeStages executes the stages that a sequence has left.
-func (n *Node) executeStages(ctx context.Context, sequence *pipeline.Sequence) {
-	for {
-		stage, more := sequence.Next(n.Topology())
-		if !more {
-			return
-		}
-		n.executeStage(ctx, &stage)
-	}
-}
-
 // tryRead answers a batch of reads on the caller's goroutine, if this node holds read leases for all its shards.
 // Otherwise it returns false with the batch unchanged. Scripts and SORT may read keys that they do not name, and so
 // always need [Node.Run].

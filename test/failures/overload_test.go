@@ -1,6 +1,7 @@
 package failures
 
 import (
+	"fmt"
 	"maps"
 	"testing"
 	"time"
@@ -53,6 +54,7 @@ func TestOverload(t *testing.T) {
 	}
 	normal := load("normal load", normalClients, usual)
 	over := load("ten times as many clients", overloadFactor*normalClients, time.Duration(harness.Sized(8, 60))*time.Second)
+	awaitClosedPipelines(t, c)
 	after := load("normal load again", normalClients, usual)
 
 	harness.Figure(t, "p99 under overload, as a multiple of the normal one", over.Writes.P99Micros/normal.Writes.P99Micros, "")
@@ -72,4 +74,19 @@ func TestOverload(t *testing.T) {
 	ws.Halt()
 	ws.Check(t)
 	harness.SameChecksums(t, c)
+}
+
+// awaitClosedPipelines waits for the end of an overload: a node still executes what closed connections have sent, and
+// counts them as open until then.
+func awaitClosedPipelines(t *testing.T, c *localcluster.Cluster) {
+	t.Helper()
+	harness.Eventually(t, func() error {
+		for _, n := range c.Nodes {
+			open := harness.Metric(t, n, "katakv_connections")
+			if open > normalClients {
+				return fmt.Errorf("node %d has %v connections", n.ID, open)
+			}
+		}
+		return nil
+	})
 }

@@ -13,6 +13,7 @@ import (
 // healthyPlacement has all shards on the same nodes, with leaders.
 type healthyPlacement struct{}
 
+func (healthyPlacement) HasLeaders() bool                 { return true }
 func (healthyPlacement) Available() bool                  { return true }
 func (healthyPlacement) SameNodes(_, _ katakv.Slot) bool  { return true }
 func (healthyPlacement) SameLeader(_, _ katakv.Slot) bool { return true }

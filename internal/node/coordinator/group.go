@@ -36,8 +36,10 @@ const (
 
 // Placement says where shards are. The arguments are any of their slots.
 type Placement interface {
-	// Available reports whether all shards have leaders. Otherwise locks may be held for long, also in healthy shards,
+	// HasLeaders reports whether all shards have leaders. Otherwise locks may be held for long, also in healthy shards,
 	// and one member could make a whole group wait.
+	HasLeaders() bool
+	// Available is HasLeaders, unless a shard has just been late.
 	Available() bool
 	// SameNodes reports whether two shards have their replicas on the same nodes.
 	SameNodes(a, b katakv.Slot) bool

@@ -24,5 +24,5 @@
 //
 // # Concurrency
 //
-// A Sequence is a pure state machine. One goroutine at a time may use it.
+// A Sequence and a [Limiter] are pure state machines. One goroutine at a time may use each.
 package pipeline

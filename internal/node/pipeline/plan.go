@@ -43,6 +43,8 @@ type planner struct {
 	read     katakv.Consistency
 	// maxJoined limits the calls of a joined stage.
 	maxJoined int
+	// minJoined is [Sequence.MinJoined].
+	minJoined func() int
 	// anySlot is set if operations may use all slots of their shard.
 	anySlot bool
 }
@@ -75,6 +77,9 @@ func (p *planner) plan(calls []router.Call) step {
 	}
 	// A transaction gains little if the plain stage already covers many commands, and at least half of these.
 	if length <= first.length || first.length >= max(minOwnStage, length/2) || !p.worthJoining(calls[:length]) {
+		return first
+	}
+	if p.minJoined != nil && length < p.minJoined() {
 		return first
 	}
 	return step{joined, length}

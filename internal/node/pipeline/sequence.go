@@ -19,6 +19,9 @@ var ErrSkipped = katakv.Errorf(katakv.CodeTryAgain,
 
 // Sequence is the execution of one batch. See the package comment.
 type Sequence struct {
+	// MinJoined, unless nil, returns the least number of calls that may be joined only to keep their order.
+	MinJoined func() int
+
 	// batch has the calls from the first one that is still to be executed.
 	batch router.Batch
 	// sent is how many of those calls have been in a stage. They are finished unless they are [router.Call.Postponed],
@@ -90,7 +93,7 @@ func (s *Sequence) needsNoPlan(t *router.Topology) bool {
 func (s *Sequence) planner(topology *router.Topology) planner {
 	return planner{
 		topology: topology, order: s.batch.Order, read: s.batch.Read, maxJoined: s.maxJoined,
-		anySlot: s.batch.Mode == router.Forward,
+		anySlot: s.batch.Mode == router.Forward, minJoined: s.MinJoined,
 	}
 }
 

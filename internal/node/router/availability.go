@@ -52,8 +52,12 @@ func (a *availability) recordOutage() { a.outageUntil = *a.now + outageLinger }
 
 // Available implements [coordinator.Placement]: it reports whether transactions may commit in groups. They may not
 // while a shard has no live leader, is splitting or has just been late, because one such shard would delay all members
-// of a group. The scan of all shards runs at most once per leaderCheckInterval.
-func (a *availability) Available() bool {
+// of a group.
+func (a *availability) Available() bool { return a.HasLeaders() && *a.now >= a.lateUntil }
+
+// HasLeaders implements [coordinator.Placement]. A shard that is splitting counts as leaderless. The scan of all shards
+// runs at most once per leaderCheckInterval.
+func (a *availability) HasLeaders() bool {
 	if *a.now >= a.checkAt {
 		a.checkAt = *a.now + leaderCheckInterval
 		if slices.ContainsFunc(a.cluster.topology.Map.Shards, func(s placement.Shard) bool {
@@ -62,7 +66,7 @@ func (a *availability) Available() bool {
 			a.recordOutage()
 		}
 	}
-	return *a.now >= max(a.outageUntil, a.lateUntil)
+	return *a.now >= a.outageUntil
 }
 
 // SameNodes implements [coordinator.Placement]: it reports whether the shards of two slots have their replicas on the
