@@ -83,6 +83,7 @@ func (x *exchange) list() *Problem {
 func (x *exchange) listingConfig(held *share, fresh *freshness) listing.Config {
 	return listing.Config{
 		Database: x.database, Topology: x.topology, Memory: &held.reply, Patience: held.patience,
+		Rounds: &x.api.config.Memory.Searches,
 		Run: func(calls []router.Call) {
 			x.executeAll(calls, dispatch.Options{Read: x.consistency, User: x.user})
 			for i := range calls {

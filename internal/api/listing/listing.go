@@ -38,6 +38,8 @@ type Config struct {
 	// Memory holds the latest page, and what is read ahead. Patience is that of [account.Reservation.Resize].
 	Memory   *account.Reservation
 	Patience time.Duration
+	// Rounds is for the rounds that the shards sort, while they run.
+	Rounds *account.Budget
 	// OnePage says that the response ends with the first page that has records.
 	OnePage bool
 }

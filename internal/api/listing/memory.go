@@ -16,9 +16,11 @@ const (
 	// largeScale is how many usual rounds a large one replaces. A long listing that the shards sort uses those, because
 	// each round pays for a visit to every slot.
 	largeScale = 8
-	// largeRoundBytes is about the most that a large round holds. It is used only if the node's budget for replies has
-	// room for largeRoundsAtOnce.
-	largeRoundBytes   = largeScale * roundShares * (internode.PageBytes + internode.PageRecords*recordBytes)
+	// roundBytes is about the most that a round holds if the shards sort.
+	roundBytes = roundShares * (internode.PageBytes + internode.PageRecords*recordBytes)
+	// largeRoundBytes is the same for a large round. It is used only if the node's budget for replies has room for
+	// largeRoundsAtOnce.
+	largeRoundBytes   = largeScale * roundBytes
 	largeRoundsAtOnce = 4
 )
 
@@ -51,6 +53,20 @@ func (l *Listing) readWithMemory(user *access.User) ([]keyrange.Record, *katakv.
 	}
 	l.memory.waited = true
 	return l.readPage(user)
+}
+
+// awaitRound waits for the memory of the next round if the shards must sort it. Such rounds take long, and all listings
+// that share a snapshot begin theirs at once. Other rounds are reserved only once their size is known.
+func (l *Listing) awaitRound(memory *account.Reservation) *katakv.Error {
+	scan := l.newScan()
+	if !scan.Sorts(l.cfg.Database) {
+		return nil
+	}
+	err := memory.Resize(l.ctx, roundBytes, l.cfg.Patience)
+	if err != nil {
+		return errNoMemory
+	}
+	return nil
 }
 
 // reserve sets the memory of the present page. It does not wait. After a wait it succeeds even if the page has grown.

@@ -37,7 +37,13 @@ type answer struct {
 }
 
 // readRound sets the pending records, and the position after them.
-func (l *Listing) readRound() (err *katakv.Error) {
+func (l *Listing) readRound() *katakv.Error {
+	memory := l.cfg.Rounds.Reserve()
+	defer memory.Release()
+	err := l.awaitRound(&memory)
+	if err != nil {
+		return err
+	}
 	if l.query.Order == keyrange.Stored {
 		err = l.readStored()
 	} else {

@@ -152,8 +152,8 @@ func (d *driver) needsTurn() bool {
 	return !holdsInput && !d.gate.hasPause()
 }
 
-// expectsBriefTurn reports whether the input is like that of a client which needs little memory and time. A search may
-// wait for a minute, however short it is.
+// expectsBriefTurn reports whether the input is like that of a client which needs little memory and time. A search or
+// KEYS may wait for a minute, however short it is.
 func (d *driver) expectsBriefTurn() bool {
 	if d.wasLarge || d.parser.PendingBytes() > briefInputBytes {
 		return false
@@ -162,9 +162,9 @@ func (d *driver) expectsBriefTurn() bool {
 	if args > 0 { // the rest of a command cannot be examined
 		return true
 	}
-	isSearch := func(s *command.Spec) bool { return s.Group == command.GroupSearch }
-	searches, _ := d.collector.find(maxBatchCommands, isSearch)
-	return !searches
+	mayQueue := func(s *command.Spec) bool { return s.Group == command.GroupSearch || s.Name == "keys" }
+	queues, _ := d.collector.find(maxBatchCommands, mayQueue)
+	return !queues
 }
 
 // tryReserveMemory is [driver.awaitMemory] without waiting. It returns false if that is necessary.

@@ -95,6 +95,7 @@ func (r *request) listingConfig(e envelope, served *[]katakv.Served) listing.Con
 	}
 	config := listing.Config{
 		Database: r.db.current(), Topology: r.Topology, Patience: r.output.replies.patience, OnePage: true,
+		Rounds: &r.server.config.Memory.Searches,
 		Run: func(calls []router.Call) {
 			r.submitter.Run(r.server.ctx, r.submitter.Batch(calls, &o))
 			for i := range calls {
