@@ -181,11 +181,7 @@ func (a *API) route(w http.ResponseWriter, r *http.Request) *Problem {
 		if r.Method == http.MethodHead {
 			w = headWriter{w}
 		}
-		x, problem := a.newExchange(w, r)
-		if problem != nil {
-			return problem
-		}
-		return serve(x)
+		return a.serve(w, r, serve)
 	case path == ChangesPath, path == ActivityPath, path == indexesPath, path == indexPath:
 		return wrongMethod(w, "GET, HEAD")
 	case path == searchPath:
@@ -205,11 +201,27 @@ func (a *API) route(w http.ResponseWriter, r *http.Request) *Problem {
 		if err != nil {
 			return problemOf(err)
 		}
-		x, problem := a.newExchange(w, r)
-		if problem != nil {
-			return problem
-		}
-		return m.serve(x, key)
+		return a.serve(w, r, func(x *exchange) *Problem { return m.serve(x, key) })
 	}
 	return wrongMethod(w, allowed)
+}
+
+// serve runs a handler. If the node has very many connections for its memory, the request first waits for its turn,
+// because a handler's stack is as large as all that its connection has reserved.
+func (a *API) serve(w http.ResponseWriter, r *http.Request, handle func(*exchange) *Problem) *Problem {
+	x, problem := a.newExchange(w, r)
+	if problem != nil {
+		return problem
+	}
+	defer x.turn.End()
+	if x.turn.Needed() {
+		isBrief := r.URL.RawQuery == "" && r.Method != http.MethodPost
+		x.turn.Begin(r.Context(), isBrief)
+		// The user may have lost permissions during the wait.
+		err := x.refreshUser()
+		if err != nil {
+			return problemOf(err)
+		}
+	}
+	return handle(x)
 }

@@ -16,7 +16,7 @@ import (
 // readValue is readBody for the value of a key. A small node accepts less than its cluster may.
 func (x *exchange) readValue(held *share) ([]byte, *Problem) {
 	limit, fitting := x.limits().MaxValueBytes, x.api.config.MaxCommandBytes
-	value, problem := x.api.readBody(x.w, x.r, min(limit, fitting), held)
+	value, problem := x.readBody(min(limit, fitting), held)
 	if problem != nil && problem.Status == http.StatusRequestEntityTooLarge && fitting < limit {
 		problem = problemOf(command.TooLargeForMemory("the value", fitting))
 	}
@@ -49,7 +49,8 @@ func (x *exchange) readRawValue(held *share) ([]byte, *Problem) {
 // readBody reads a value of at most limit bytes. It believes Content-Length only once a chunk has arrived, but
 // refuses at once if that is over the limit. The memory is added to held, the request's share of the memory budget,
 // which the caller must release when the value is no longer needed.
-func (a *API) readBody(w http.ResponseWriter, r *http.Request, limit int, held *share) ([]byte, *Problem) {
+func (x *exchange) readBody(limit int, held *share) ([]byte, *Problem) {
+	a, w, r := x.api, x.w, x.r
 	if problem := RefuseForm(r); problem != nil {
 		return nil, problem
 	}
@@ -64,6 +65,7 @@ func (a *API) readBody(w http.ResponseWriter, r *http.Request, limit int, held *
 		declared = int(r.ContentLength)
 		held.bodyBytes = declared
 	}
+	x.turn.Yield()
 	body := http.MaxBytesReader(w, r.Body, int64(limit))
 	connection := http.NewResponseController(w)
 	var value []byte
@@ -150,14 +152,12 @@ var errStalledReader = katakv.Exhaustedf("closed a client that does not read: re
 
 // connectionWriter writes the body of an answer in chunks, each with its own deadline: a large body may take long, but
 // not a client that has stopped reading.
-type connectionWriter struct {
-	w   http.ResponseWriter
-	api *API
-}
+type connectionWriter struct{ *exchange }
 
 // Write sends data in chunks, and renews the write deadline for each. A slow client can thus receive a large value,
 // while one that has stopped reading times out.
 func (c connectionWriter) Write(data []byte) (int, error) {
+	c.turn.Yield()
 	connection := http.NewResponseController(c.w)
 	written := 0
 	for written < len(data) {

@@ -67,7 +67,7 @@ func (x *exchange) serveChanges() *Problem {
 	x.w.Header().Set("Cache-Control", "no-store")
 	x.w.Header().Set("X-Accel-Buffering", "no") // proxies must not hold lines back
 	x.w.WriteHeader(http.StatusOK)
-	out := bufio.NewWriterSize(connectionWriter{x.w, x.api}, lineBufferBytes)
+	out := bufio.NewWriterSize(connectionWriter{x}, lineBufferBytes)
 	// Send the starting position at once, so that the client can resume even if no change follows.
 	if !f.OneShot {
 		f.writePosition(out)

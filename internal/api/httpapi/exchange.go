@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/api/dispatch"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/node/router"
@@ -51,6 +52,8 @@ type exchange struct {
 	caller      dispatch.Caller
 	// journey records the steps of the operation; nil: they are not asked for.
 	journey *journey.Journey
+	// turn must be yielded before any wait for the client.
+	turn account.Turn
 }
 
 // newExchange returns the state for one HTTP request, with the options that all routes share: consistency level,
@@ -58,6 +61,7 @@ type exchange struct {
 // database, or if the node is not part of a cluster yet.
 func (a *API) newExchange(w http.ResponseWriter, r *http.Request) (*exchange, *Problem) {
 	x := &exchange{api: a, w: w, r: r, topology: a.config.Backend.Topology(), user: auth.UserOf(r.Context())}
+	x.turn = a.config.Memory.NewTurn()
 	x.caller = dispatch.Caller{Backend: a.config.Backend}
 	if x.topology.Map == nil {
 		return nil, problemOf(router.ErrNoCluster)

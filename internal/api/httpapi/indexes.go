@@ -97,7 +97,7 @@ func member(r *command.Reply, name string) *command.Reply {
 
 // sendJSON writes the body of a response. An error would mean that the client has gone.
 func (x *exchange) sendJSON(v any) {
-	_, _ = connectionWriter{x.w, x.api}.Write(append(encode(v), '\n'))
+	_, _ = connectionWriter{x}.Write(append(encode(v), '\n'))
 }
 
 // listIndexes answers GET /v1/indexes with the names of the database's search indexes.

@@ -62,7 +62,7 @@ func (x *exchange) sendRecord(op command.Operation, contentType string) *Problem
 	h.Set("Content-Length", strconv.Itoa(len(record.Value)))
 	w.WriteHeader(http.StatusOK)
 	if r.Method != http.MethodHead {
-		_, _ = connectionWriter{w, x.api}.Write(record.Value) // an error means that the client has gone
+		_, _ = connectionWriter{x}.Write(record.Value) // an error means that the client has gone
 	}
 	return nil
 }

@@ -70,7 +70,7 @@ func bufferBytes(bytes int) int { return min(max(bytes/2, minLineBufferBytes), l
 
 // newWriter returns a buffered writer for a response, whose size follows the reservation for its reply.
 func (x *exchange) newWriter(held *share) *bufio.Writer {
-	return bufio.NewWriterSize(connectionWriter{x.w, x.api}, bufferBytes(held.reply.Bytes()))
+	return bufio.NewWriterSize(connectionWriter{x}, bufferBytes(held.reply.Bytes()))
 }
 
 // replyCharge is at most the whole budget, so that a larger reply can still be sent, alone.

@@ -36,7 +36,7 @@ func (x *exchange) search() *Problem {
 	}
 	held := x.api.newShare()
 	defer held.release()
-	data, problem := x.api.readBody(x.w, x.r, maxSearchBytes, &held)
+	data, problem := x.readBody(maxSearchBytes, &held)
 	switch {
 	case problem != nil && problem.Status == http.StatusRequestEntityTooLarge:
 		return problemOf(errLargeSearch)
@@ -61,7 +61,7 @@ func (x *exchange) search() *Problem {
 	if problem != nil {
 		return problem
 	}
-	out.Writer = bufio.NewWriterSize(connectionWriter{x.w, x.api}, lineBufferBytes)
+	out.Writer = bufio.NewWriterSize(connectionWriter{x}, lineBufferBytes)
 	out.results(reply)
 	_ = out.Flush() // an error means that the client has gone
 	return nil

@@ -28,7 +28,7 @@ func (x *exchange) transact() *Problem {
 	}
 	held := x.api.newShare()
 	defer held.release()
-	body, problem := x.api.readBody(x.w, x.r, maxTransactionBytes, &held)
+	body, problem := x.readBody(maxTransactionBytes, &held)
 	if problem != nil {
 		if problem.Status == http.StatusRequestEntityTooLarge {
 			problem = problemOf(errLargeTransaction)
