@@ -24,6 +24,10 @@ func TestUses(t *testing.T) {
 		{name: "many pipelines", refusal: "nothing was changed", loads: []load{
 			{script: "SET key:# VALUE", connections: 5000, depth: 100, keys: 1000, valueBytes: 10},
 		}},
+		{name: "many HTTP clients", loads: []load{
+			{script: "HSET hash <field:@ VALUE>", connections: 1, elements: 35, valueBytes: 75},
+			{script: "GET /v1/kv/hash?items=1000", connections: 3500, rounds: 5},
+		}},
 		{name: "large jobs", loads: []load{
 			{script: "RPUSH jobs:# VALUE; LPOP jobs:#", connections: 8, keys: 8, rounds: 10, valueBytes: 6_000_000},
 		}},

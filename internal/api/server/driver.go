@@ -142,8 +142,11 @@ func (d *driver) expectedBatchBytes() int {
 
 // needsTurn reports whether the next batch begins a turn that must reserve its memory.
 func (d *driver) needsTurn() bool {
-	// A command that is being discarded would otherwise queue for each of its reads.
-	if !d.link.turn.Needed() || d.w != nil || d.parser.Skipping() {
+	if !d.link.turn.Needed() || d.w != nil {
+		return false
+	}
+	// A command that is being discarded, or is far from complete, would otherwise queue for each of its reads.
+	if d.parser.Skipping() || d.parser.LacksArguments() {
 		return false
 	}
 	// Few connections can hold much input or its oversize lane, and those that have turns may wait for that.
@@ -152,8 +155,7 @@ func (d *driver) needsTurn() bool {
 	return !holdsInput && !d.gate.hasPause()
 }
 
-// expectsBriefTurn reports whether the input is like that of a client which needs little memory and time. A search or
-// KEYS may wait for a minute, however short it is.
+// expectsBriefTurn reports whether the input is like that of a client which needs little memory and time.
 func (d *driver) expectsBriefTurn() bool {
 	if d.wasLarge || d.parser.PendingBytes() > briefInputBytes {
 		return false
@@ -162,10 +164,12 @@ func (d *driver) expectsBriefTurn() bool {
 	if args > 0 { // the rest of a command cannot be examined
 		return true
 	}
-	mayQueue := func(s *command.Spec) bool { return s.Group == command.GroupSearch || s.Name == "keys" }
 	queues, _ := d.collector.find(maxBatchCommands, mayQueue)
 	return !queues
 }
+
+// mayQueue reports whether a command may wait behind others of its kind for a minute, however short it is.
+func mayQueue(s *command.Spec) bool { return s.Group == command.GroupSearch || s.Name == "keys" }
 
 // tryReserveMemory is [driver.awaitMemory] without waiting. It returns false if that is necessary.
 func (d *driver) tryReserveMemory() bool {

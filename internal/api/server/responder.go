@@ -100,6 +100,9 @@ func (r *responder) answerControl(w *workspace) {
 	case handler == nil:
 		handler = w.unbatched.handle
 	}
+	if mayQueue(w.control) { // all other clients would otherwise wait for a turn behind that queue
+		r.link.turn.Yield()
+	}
 	r.newRequest(w, queuedCommand{w.control, w.controlArgs}).answerWith(handler)
 	endCachingChoiceAfter(w.control, r.push, r.transaction)
 	r.status.showTransaction(r.transaction)

@@ -193,6 +193,8 @@ type Budget struct {
 	isWeighted bool
 	// lastPlaces has the last [Reservation.place] given to a request of each magnitude. Account.mu guards it.
 	lastPlaces [bits.UintSize + 1]uint64
+	// overruns has the bytes that the next place of each magnitude must make up for: see [Reservation.leaveQueue].
+	overruns [bits.UintSize + 1]atomic.Uint64
 }
 
 // Reserve returns an empty reservation.

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -346,5 +347,37 @@ func TestInputOfEachMagnitudeGetsAnEqualShare(t *testing.T) {
 		if string(order) != want {
 			t.Errorf("got the order %s, want %s", order, want)
 		}
+	})
+}
+
+func TestRequestsThatOutgrowTheirWeightDoNotStarveADeclaredOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &account.New(account.Limits{Input: limit}).Input
+		holder := reserve(t, b, 2*limit)
+		var transactions atomic.Int64
+		var declaredWasServed atomic.Bool
+		var clients sync.WaitGroup
+		for range 3 {
+			clients.Go(func() {
+				for !declaredWasServed.Load() {
+					r := b.Reserve()
+					_ = r.ResizeWeighted(t.Context(), 2*limit, limit/100, patience) // one at a time
+					transactions.Add(1)
+					synctest.Sleep(time.Millisecond)
+					r.Release()
+				}
+			})
+		}
+		synctest.Wait()
+		holder.Release()
+		synctest.Wait()
+		declared := b.Reserve()
+		_ = declared.ResizeWeighted(t.Context(), 2*limit, 8*limit, patience)
+		declaredWasServed.Store(true)
+		declared.Release()
+		if got := transactions.Load(); got > 10 {
+			t.Errorf("it has waited for %d requests of a quarter of its size", got)
+		}
+		clients.Wait()
 	})
 }

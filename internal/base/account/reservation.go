@@ -1,5 +1,7 @@
 package account
 
+import "math/bits"
+
 // Reservation is what one request or job holds of a [Budget]. Do not copy it while it is in use.
 type Reservation struct {
 	budget *Budget
@@ -8,6 +10,8 @@ type Reservation struct {
 	// place orders the queues. It is given at the first wait, so a request that grows in steps waits its turn only
 	// once. Zero means none.
 	place uint64
+	// weight is the size for which place was given.
+	weight int
 }
 
 // Bytes returns the size of the reservation.
@@ -28,10 +32,20 @@ func (r *Reservation) Release() {
 
 // Renew begins the next request with a reservation. It keeps at most so many bytes, and loses its place in the queue.
 func (r *Reservation) Renew(bytes int) {
-	r.place = 0
+	r.leaveQueue()
 	if int64(bytes) < r.bytes {
 		r.shrink(int64(bytes))
 	}
+}
+
+// leaveQueue gives up the place. A request that has outgrown its weight, as a transaction does, is charged for the
+// difference. Otherwise such requests would keep one that has declared its size waiting for minutes.
+func (r *Reservation) leaveQueue() {
+	hasOutgrown := r.place != 0 && r.bytes > int64(r.weight)
+	if hasOutgrown {
+		r.budget.overruns[bits.Len(uint(r.weight))].Add(uint64(r.bytes) - uint64(r.weight))
+	}
+	r.place = 0
 }
 
 // TryResize changes the size of the reservation without waiting. Shrinking always succeeds. Growth fails if memory is
@@ -150,12 +164,15 @@ func (r *Reservation) enter(l *lane, bytes int64) {
 // shrink lowers the size. The reservation leaves the oversize lane as soon as it fits into another one.
 func (r *Reservation) shrink(want int64) {
 	b := r.budget
+	if want == 0 {
+		r.leaveQueue()
+	}
 	b.account.total.used.Add(want - r.bytes)
 	r.lane.used.Add(want - r.bytes)
 	r.bytes = want
 	switch {
 	case want == 0:
-		r.lane, r.place = nil, 0
+		r.lane = nil
 	case r.lane == &b.oversize && b.laneFor(want).take(want):
 		r.enter(b.laneFor(want), want)
 	}

@@ -78,7 +78,7 @@ func (a *Account) enqueue(l *lane, w *waiter) (grants uint64) {
 	defer a.unlock()
 	r := w.reservation
 	if r.place == 0 || r.bytes == 0 {
-		r.place = r.budget.nextPlaceLocked(w.weight)
+		r.place, r.weight = r.budget.nextPlaceLocked(w.weight), w.weight
 	}
 	at := sort.Search(len(l.queue), func(i int) bool { return l.queue[i].reservation.place > r.place })
 	l.queue = slices.Insert(l.queue, at, w)
@@ -102,8 +102,9 @@ func (b *Budget) nextPlaceLocked(weight int) uint64 {
 			front = min(front, l.queue[0].reservation.place)
 		}
 	}
-	last := &b.lastPlaces[bits.Len(uint(weight))]
-	*last = max(*last, front) + uint64(weight)
+	magnitude := bits.Len(uint(weight))
+	last := &b.lastPlaces[magnitude]
+	*last = max(*last, front) + b.overruns[magnitude].Swap(0) + uint64(weight)
 	return *last
 }
 
