@@ -142,11 +142,8 @@ func (d *driver) expectedBatchBytes() int {
 
 // needsTurn reports whether the next batch begins a turn that must reserve its memory.
 func (d *driver) needsTurn() bool {
-	if !d.link.turn.Needed() || d.w != nil {
-		return false
-	}
-	// A command that is being discarded, or is far from complete, would otherwise queue for each of its reads.
-	if d.parser.Skipping() || d.parser.LacksArguments() {
+	// A command that is being discarded would otherwise queue for each of its reads.
+	if !d.link.turn.Needed() || d.w != nil || d.parser.Skipping() {
 		return false
 	}
 	// Few connections can hold much input or its oversize lane, and those that have turns may wait for that.

@@ -148,12 +148,6 @@ func (p *Parser) ComingBytes() int {
 // Declared returns the number of arguments of the incomplete command, and the bytes of those that have begun.
 func (p *Parser) Declared() (args, bytes int) { return p.argCount, p.bytes }
 
-// LacksArguments reports whether the buffered input is too short to complete the command that has begun.
-func (p *Parser) LacksArguments() bool {
-	const minArgBytes = len("$0\r\n\r\n")
-	return (p.argsLeft-1)*minArgBytes > p.BufferedBytes()
-}
-
 // Skipping reports whether the incomplete command is too large, so that its further input is discarded.
 func (p *Parser) Skipping() bool { return p.refused != nil }
 
