@@ -223,6 +223,17 @@ const usualBytes, extraCacheShare = 1 << 30, 2
 // little.
 const maxWindowBytes = 64 << 20
 
+// busyBytes is what connections leave of the account, for the turns of the busy ones, their requests and the garbage
+// between two collections.
+const busyBytes = 20 << 20
+
+// connectionsOf returns the budget for connections. With its small lane of an eighth, it is five sixths of the total at
+// most.
+func connectionsOf(total int) int {
+	withSmallLane := max(total-busyBytes, total/2)
+	return min(total/4*3, withSmallLane/9*8)
+}
+
 // Memory divides MemoryBytes among the components. Their budgets are limits that are seldom reached together. A large
 // command, a long pipeline or many connections may exceed MemoryBytes, but not what the kernel allows: that is the
 // total of the account.
@@ -239,7 +250,7 @@ func (c *Config) Memory() Memory {
 		// Below the live data, a limit only makes the runtime ration its collections, and then garbage has no bound.
 		m.GoCeilingBytes = max(m.GoCeilingBytes, c.MachineBytes/goLimitDenominator*goLimitNumerator-kernelBytes)
 	}
-	m.Account.Connections = cmp.Or(m.Account.Total/4*3, math.MaxInt) // with its small lane, five sixths of the total
+	m.Account.Connections = cmp.Or(connectionsOf(m.Account.Total), math.MaxInt)
 	if m.CommandBytes = katakv.MaxCommandBytes; m.Small && c.MachineBytes > 0 {
 		fitting := (c.MachineBytes - commandBaseBytes) / commandCopies >> 20 << 20
 		m.CommandBytes = int(min(max(fitting, minCommandBytes), katakv.MaxCommandBytes))
