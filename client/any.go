@@ -16,7 +16,7 @@ var alternatives = map[string]string{
 	"multi": "use Transact", "exec": "use Transact", "discard": "use Transact",
 	"watch": "use Transact", "unwatch": "use Transact", "kata|watch": "use Transact",
 	"select": "choose with Database", "auth": "set User and Password in the Config",
-	"kata|crossslot": "use Transact, or plain ports",
+	"kata|observe": "use Watch", "kata|crossslot": "use Transact, or plain ports",
 }
 
 // anyCall builds the call for a command that the user passes to Do. The embedded command table says whether the command

@@ -45,6 +45,9 @@ func (n *node) fetchClusterInfo(ctx context.Context) (clusterInfo, error) {
 // sendProbe makes a round trip whose only purpose is to update the node's health.
 func (n *node) sendProbe(ctx context.Context) {
 	_, _ = n.askStatus(ctx, max(n.dialTimeout, mapTimeout)) // the pool records a failure
+	if n.health.suspect.Load() {
+		n.interruptWatches()
+	}
 }
 
 // askStatus sends KATA SESSION, CLUSTER INFO and more commands, and returns an answer for each. It records whether the

@@ -33,9 +33,11 @@ type node struct {
 
 	mu struct {
 		sync.Mutex
-		idle   []idleConn // the most recently used last
-		open   map[*Conn]struct{}
-		closed bool
+		idle []idleConn // the most recently used last
+		open map[*Conn]struct{}
+		// watches are those open connections that belong to watches.
+		watches map[*Conn]struct{}
+		closed  bool
 	}
 }
 
@@ -55,7 +57,7 @@ func newNode(ctx context.Context, addr string, config *Config, mayBePlain func()
 	n.mayBePlain = mayBePlain
 	n.reads.node, n.writes.node = n, n
 	n.health.sendProbe = func() { n.sendProbe(ctx) }
-	n.mu.open = map[*Conn]struct{}{}
+	n.mu.open, n.mu.watches = map[*Conn]struct{}{}, map[*Conn]struct{}{}
 	return n
 }
 
@@ -233,6 +235,7 @@ func (n *node) drop(conn *Conn) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	delete(n.mu.open, conn)
+	delete(n.mu.watches, conn)
 }
 
 // retire shuts the pool down gracefully, for a node that has left the cluster map. It closes the idle connections.

@@ -83,6 +83,21 @@ func (f *dataFlags) connect(ctx context.Context) (*client.Conn, error) {
 	return conn, nil
 }
 
+// openClient returns a client for a command that outlasts failures of nodes. The caller closes it.
+func (f *dataFlags) openClient(ctx context.Context) (*client.Client, error) {
+	conn, err := f.connect(ctx) // it explains a wrong address or database at once
+	if err != nil {
+		return nil, err
+	}
+	_ = conn.Close()
+	settings := targetConfig(ctx, []string{conn.Addr()})
+	settings.CallTimeout = min(f.timeout, client.MaxCallTimeout)
+	if f.database != 0 {
+		settings.Options = []client.Option{client.Database(f.database)}
+	}
+	return client.Open(ctx, *settings)
+}
+
 // send sends one command over conn, and shows its request trace (journey) if the flags ask for that. It does not follow
 // MOVED: a redirect means that --addr names a cluster port, so the error advises the plain port, which serves any key.
 func (f *dataFlags) send(ctx context.Context, conn *client.Conn, args ...any) (client.Value, error) {

@@ -105,7 +105,7 @@ func (f *listFlags) print(ctx context.Context, conn *client.Conn, query keyrange
 			if f.asJSON {
 				err = encoder.Encode(listedObject(&page[i]))
 			} else {
-				_, err = out.WriteString(f.line(&page[i]))
+				_, err = out.WriteString(listedLine(&page[i], f.values))
 			}
 		}
 		err = cmp.Or(err, out.Flush())
@@ -116,9 +116,9 @@ func (f *listFlags) print(ctx context.Context, conn *client.Conn, query keyrange
 	return nil
 }
 
-func (f *listFlags) line(r *keyrange.Record) string {
+func listedLine(r *keyrange.Record, withValue bool) string {
 	switch key := quoted(r.Key); {
-	case !f.values:
+	case !withValue:
 		return key + "\n"
 	case r.Value == nil:
 		return fmt.Sprintf("%s\t(%s, size %d)\n", key, r.Type, r.Size)

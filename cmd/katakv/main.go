@@ -84,9 +84,12 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	stderr = cmd.ErrOrStderr() // serve replaces it by a queue, so that a stalled reader cannot block the exit
 	var usage *usageError
 	var settings *settingsError
+	var status exitStatus
 	switch {
 	case err == nil:
 		return exitOK
+	case errors.As(err, &status):
+		return int(status)
 	case errors.Is(err, errSilent):
 		return exitFailure
 	case errors.As(err, &settings):
@@ -100,6 +103,11 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 		return exitUsage
 	}
 }
+
+// exitStatus is the exit code of another program, which has reported its error itself.
+type exitStatus int
+
+func (s exitStatus) Error() string { return fmt.Sprintf("exit status %d", int(s)) }
 
 // settingsError is an error in a node's settings, whether they are flags, variables or lines of a file.
 type settingsError struct{ error }

@@ -41,7 +41,8 @@ Raft, so that acknowledged writes survive the failure of a node. It works with e
 	root.SetFlagErrorFunc(suggestFlag)
 	addGroup(root, "local", "Run nodes:", newServeCommand(), newRedisServerCommand(), newUpCommand(), newTourCommand())
 	addGroup(root, "data", "Read and write data:",
-		newGetCommand(), newPutCommand(), newDelCommand(), newListCommand(), newIncrCommand(), newLoadCommand(),
+		newGetCommand(), newPutCommand(), newDelCommand(), newListCommand(), newIncrCommand(), newWatchCommand(),
+		newLockCommand(), newLoadCommand(),
 		newImportCommand(), newExportCommand())
 	addGroup(root, "cluster", "Manage a cluster:", append(newChangeCommands(),
 		newClusterCommand(), newCertCommand(), newStatusCommand(), newTopCommand(), newAuditCommand(),

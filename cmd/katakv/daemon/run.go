@@ -18,6 +18,7 @@ import (
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/api/server/ft"
 	"github.com/katakv/katakv/internal/api/server/pubsub"
+	"github.com/katakv/katakv/internal/api/watching"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/tlsconfig"
 	"github.com/katakv/katakv/internal/node"
@@ -135,6 +136,10 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	announcer := newAnnouncer(n, ports)
 	search := ft.New(n, n.Changes, n.Search, n.Activity, &n.Memory.Searches, memory.SearchBytes)
 	pauses := dispatch.NewPauses()
+	watches := watching.NewHub(watching.Config{
+		Topology: n.Topology, Ask: n.Ask, Reports: n.Invalidations, Memory: n.Memory,
+	})
+	defer watches.Stop()
 	clients, pushes := server.NewClients(n.Activity, pauses), pubsub.NewBudget(memory.PushBytes, n.Memory, logger)
 	redis := func(l net.Listener, routing router.Mode, kind discovery.Port, backend server.Backend) *server.Server {
 		port := server.Config{
@@ -147,6 +152,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 			DropIndexes: n.Search.DropAll, SlotsLostFor: n.SlotsLostFor, Reclaim: func() { httpServer.Reclaim() },
 			Confirm: n.Confirmer(), FlushPeerScripts: n.FlushPeerScripts, FindPeerScript: n.FindPeerScript,
 			Memory: n.Memory, MaxCommandBytes: memory.CommandBytes, MaxListedBytes: memory.ListedBytes, Pushes: pushes,
+			Watches: watches,
 		}
 		mode.adjustPort(&port)
 		return server.New(port)
@@ -167,6 +173,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	kv := httpapi.New(httpapi.Config{
 		Backend: n, Memory: n.Memory, FollowAge: n.Standby.FollowAge, Pauses: pauses, Pins: n.Pins,
 		Activity: n.Activity, DrainedCut: n.Backups.DrainedCut, Search: search, MaxCommandBytes: memory.CommandBytes,
+		Watches: watches,
 	})
 	httpServer = admin.New(admin.Config{
 		Listener: ports.http, Backend: b, KV: kv, Doze: n.Doze, Vitals: b.vitalsReader(),
@@ -195,6 +202,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	failure := awaitStop(ctx, n, plainServer, cfg, logger)
 	stopTasks()
 	stopAdmitting()
+	watches.Stop()
 	n.Supervisor.BeginShutdown()
 	return shutDown(n, cfg, mode, failure, logger, servers{
 		writers: []stopper{clusterServer, plainServer, kv}, sentinel: sentinelServer, http: httpServer, tasks: &group,

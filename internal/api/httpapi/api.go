@@ -20,7 +20,7 @@ func Owns(r *http.Request) bool { return RouteOf(r) != "" }
 // was sent. In a cleaned one, "/v1/kv/a//b" would be another key.
 func RouteOf(r *http.Request) string {
 	switch path := r.URL.EscapedPath(); {
-	case path == Path, path == ChangesPath, path == ActivityPath,
+	case path == Path, path == ChangesPath, path == watchPath, path == ActivityPath,
 		path == indexesPath, path == indexPath, path == searchPath:
 		return path
 	case strings.HasPrefix(path, Path+"/"):
@@ -54,6 +54,7 @@ var endpoints = map[endpoint]func(*exchange) *Problem{
 	{http.MethodPost, Path}:        (*exchange).transact,
 	{http.MethodDelete, Path}:      (*exchange).deleteRange,
 	{http.MethodGet, ChangesPath}:  (*exchange).serveChanges,
+	{http.MethodGet, watchPath}:    (*exchange).watch,
 	{http.MethodGet, ActivityPath}: (*exchange).serveActivity,
 	{http.MethodGet, indexesPath}:  (*exchange).listIndexes,
 	{http.MethodGet, indexPath}:    (*exchange).describeIndex,
@@ -182,7 +183,7 @@ func (a *API) route(w http.ResponseWriter, r *http.Request) *Problem {
 			w = headWriter{w}
 		}
 		return a.serve(w, r, serve)
-	case path == ChangesPath, path == ActivityPath, path == indexesPath, path == indexPath:
+	case path == ChangesPath, path == watchPath, path == ActivityPath, path == indexesPath, path == indexPath:
 		return wrongMethod(w, "GET, HEAD")
 	case path == searchPath:
 		return wrongMethod(w, "POST")

@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/api/server/ft"
+	"github.com/katakv/katakv/internal/api/watching"
 	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/node/activity"
@@ -81,6 +82,8 @@ type Config struct {
 	DrainedCut func(context.Context) (consistentcut.Cut, error)
 	// Pins makes a listing of several shards see one snapshot; nil: each page has its own.
 	Pins *pinning.Service
+	// Watches has the node's watches. They end when it stops.
+	Watches *watching.Hub
 	// Search executes the FT.* commands. Without it, the search routes are refused.
 	Search Searcher
 }

@@ -29,22 +29,28 @@ func writeRecord(out *bufio.Writer, r *kata.Record) {
 // writeListed is writeRecord for a key of any type. A string without its value has its length, as in "valueBytes":5.
 // Other types have their name and size, as in "type":"hash","elements":3, and a JSON document is in "document".
 func writeListed(out *bufio.Writer, r *keyrange.Record) {
-	record := kata.Record{Key: r.Key, Revision: r.Revision, ExpireAt: r.ExpireAt, Value: r.Value, Elements: r.Size}
-	if r.Type == "" && r.Value != nil {
-		writeRecord(out, &record)
-		return
-	}
-	record.Type = command.TypeNamed(r.Type)
 	_ = out.WriteByte('{')
+	writeListedFields(out, r)
+	_ = out.WriteByte('}')
+}
+
+// writeListedFields is writeListed without the braces.
+func writeListedFields(out *bufio.Writer, r *keyrange.Record) {
+	record := kata.Record{Key: r.Key, Revision: r.Revision, ExpireAt: r.ExpireAt, Elements: r.Size}
+	if r.Type != "" {
+		record.Type = command.TypeNamed(r.Type)
+	}
 	writeAttributes(out, &record)
 	switch {
+	case r.Type == "" && r.Value != nil:
+		_ = out.WriteByte(',')
+		writeField(out, "value", r.Value)
 	case r.Type == "":
 		_, _ = out.WriteString(`,"valueBytes":` + strconv.Itoa(r.Size))
 	case r.Value != nil:
 		_, _ = out.WriteString(`,"document":`)
 		_, _ = out.Write(r.Value)
 	}
-	_ = out.WriteByte('}')
 }
 
 // writeAttributes writes the fields of a record, without its value.

@@ -31,6 +31,8 @@ type Config struct {
 	Database uint8
 	// Topology is the node's view when the listing begins. It must have a map.
 	Topology *router.Topology
+	// Slots, unless nil, narrows the listing to some of the slots of its range.
+	Slots *slot.Range
 	// Run executes reads at the client's consistency level, and fills in their replies.
 	Run func([]router.Call)
 	// Pins takes the snapshot that all pages show. It is nil if they need none, as below the level strong.
@@ -115,6 +117,9 @@ func New(ctx context.Context, cfg Config, query keyrange.Query, match []byte) (*
 	l := &Listing{
 		ctx: ctx, cfg: cfg, query: query, match: match, slots: query.Slots(cfg.Database), left: query.Limit,
 		last: query.After,
+	}
+	if cfg.Slots != nil {
+		l.slots = *cfg.Slots
 	}
 	if l.left == 0 {
 		l.left = math.MaxUint64

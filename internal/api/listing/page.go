@@ -6,7 +6,6 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/base/keyrange"
-	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/rdb"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -72,12 +71,7 @@ func (l *Listing) showsValue(user *access.User, r *keyrange.Record) bool {
 func (l *Listing) fetchValues(user *access.User, page []keyrange.Record, at []int) ([]keyrange.Record, *katakv.Error) {
 	scans := make([]internode.Scan, len(at))
 	for i, position := range at {
-		key := page[position].Key
-		home := slot.In(l.cfg.Database, key)
-		scans[i] = internode.Scan{
-			Slots: slot.Range{First: home, Last: home}, Bounds: keyrange.Only(key), Count: 1, Bytes: 1,
-			ValuesBelow: katakv.MaxValueBytes + 1,
-		}
+		scans[i] = internode.ScanOfKey(l.cfg.Database, page[position].Key)
 	}
 	answers, err := l.ask(scans)
 	if err != nil {

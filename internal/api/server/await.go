@@ -141,13 +141,23 @@ func poppedNothing(reply *command.Reply) bool {
 	return reply.NoElements()
 }
 
-// awaitElements executes a blocking command, the only one in batch. Meanwhile a second goroutine cancels the command if
-// the client disconnects, or if the connection is dismissed (asked to close between commands). It reports whether
-// CLIENT UNBLOCK ERROR has ended the wait. With draining, the end of the input cancels nothing.
+// awaitElements executes a blocking command, the only one in batch. It reports whether CLIENT UNBLOCK ERROR has ended
+// the wait. With draining, the end of the input cancels nothing.
 func (r *request) awaitElements(ctx context.Context, batch *router.Batch, draining bool) (withError bool) {
+	batch.OutlivesClient = nil // the elements would be lost
+	ctx, w, end := r.beginBlocking(ctx, &batch.Calls[0].Operation, draining)
+	defer end()
+	w.run(ctx, r, batch)
+	return w.withError.Load()
+}
+
+// beginBlocking marks the connection as blocked until end is called, so that CLIENT UNBLOCK and ACL changes can cancel
+// the returned context. So does a second goroutine if the client disconnects, or if the connection is dismissed (asked
+// to close between commands).
+func (r *request) beginBlocking(
+	ctx context.Context, op *command.Operation, draining bool,
+) (_ context.Context, w *blockingCall, end func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	batch.OutlivesClient = nil                  // the elements would be lost
 	_ = r.link.net.SetReadDeadline(time.Time{}) // if it fails, so does the next read
 	ended, inPipeline := make(chan struct{}), r.input.Pending()
 	r.server.group.Go(func() {
@@ -160,13 +170,17 @@ func (r *request) awaitElements(ctx context.Context, batch *router.Batch, draini
 			cancel(router.ErrUnblocked) // waits for the leader, which may have taken an element for this client
 		}
 	})
-	w := &blockingCall{op: batch.Calls[0].Operation, user: r.identity.user, cancel: cancel, ended: make(chan struct{})}
-	defer func() { // also after a panic, since awaitDisconnect uses the backlog
-		r.link.interruptRead()
+	w = &blockingCall{op: *op, user: r.identity.user, cancel: cancel, ended: make(chan struct{})}
+	r.status.blockingCall.Store(w) // before the caller's checks, so that EnforceUsers and CLIENT KILL cannot miss it
+	r.status.block(true)
+	return ctx, w, func() {
+		r.status.block(false)
+		r.status.blockingCall.Store(nil)
+		close(w.ended)
+		r.link.interruptRead() // also after a panic, since awaitDisconnect uses the backlog
 		<-ended
-	}()
-	w.run(ctx, r, batch)
-	return w.withError.Load()
+		cancel(nil)
+	}
 }
 
 // blockingCall is a command that waits for elements.
@@ -183,17 +197,9 @@ type blockingCall struct {
 	interrupt atomic.Pointer[context.CancelCauseFunc]
 }
 
-// run executes a blocking command, and publishes it meanwhile so that CLIENT UNBLOCK and ACL changes can cancel it. If
-// the user loses the permission, the reply becomes an error, unless the command has already popped an element, which
-// would otherwise be lost.
+// run executes a blocking command. If the user loses the permission, the reply becomes an error, unless the command has
+// already popped an element, which would otherwise be lost.
 func (w *blockingCall) run(ctx context.Context, r *request, batch *router.Batch) {
-	r.status.blockingCall.Store(w) // before the checks, so that EnforceUsers and CLIENT KILL cannot miss it
-	r.status.block(true)
-	defer func() {
-		r.status.block(false)
-		r.status.blockingCall.Store(nil)
-		close(w.ended)
-	}()
 	reply := &batch.Calls[0].Reply
 	err := r.identity.recheck(&w.op)
 	if r.link.killed.Load() {

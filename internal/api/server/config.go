@@ -16,6 +16,7 @@ import (
 	"github.com/katakv/katakv/internal/api/server/monitoring"
 	"github.com/katakv/katakv/internal/api/server/parameters"
 	"github.com/katakv/katakv/internal/api/server/pubsub"
+	"github.com/katakv/katakv/internal/api/watching"
 	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/invariant"
@@ -121,6 +122,8 @@ type Config struct {
 	// Mode is router.Redirect for the cluster port and router.Forward for the plain port.
 	Mode    router.Mode
 	Backend Backend
+	// Watches has the node's watches, for KATA OBSERVE.
+	Watches *watching.Hub
 	// Pins makes listings of several shards see one snapshot; nil: each shard has its own.
 	Pins   *pinning.Service
 	Logger *slog.Logger

@@ -68,6 +68,7 @@ func (r *request) reset() {
 	r.routing.crossSlotOn, r.routing.perShardOrder = false, false
 	r.setDatabase(0)
 	r.transaction.end()
+	r.endWatch()
 	r.routing.reads, r.submitter.Session = readState{}, session.Session{}
 	r.status.withInfo(func(s *connInfo) { s.name = "" })
 	r.identity.signOut()

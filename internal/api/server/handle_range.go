@@ -81,7 +81,7 @@ func (r *request) listRange(args [][]byte, e envelope, served *[]katakv.Served) 
 	for err == nil && !l.Done() {
 		page, err = l.Next(r.identity.user)
 	}
-	return rangeReply(page, !l.Ended(), packed), err
+	return recordsReply([]command.Reply{command.FlagReply(!l.Ended())}, page, packed), err
 }
 
 // listingConfig connects a listing to the connection's read level and session, or to those of KATA WITH.
@@ -122,14 +122,15 @@ func withServed(list []katakv.Served, answer katakv.Served) []katakv.Served {
 	return list
 }
 
-// rangeReply is an array of whether more keys follow, and the records. Packed records follow their number.
-func rangeReply(page []keyrange.Record, more, packed bool) command.Reply {
+// recordsReply is an array of some flags, and the records. Packed records follow their number. A deleted key has the
+// type "none".
+func recordsReply(flags []command.Reply, page []keyrange.Record, packed bool) command.Reply {
 	array := func(elements ...command.Reply) command.Reply {
 		return command.Reply{Kind: command.ReplyArray, Array: elements}
 	}
 	if packed {
 		count := command.IntReply(int64(len(page)))
-		return array(command.FlagReply(more), count, command.BulkReply(keyrange.Pack(page)))
+		return array(append(flags, count, command.BulkReply(keyrange.Pack(page)))...)
 	}
 	records := make([]command.Reply, len(page))
 	for i := range page {
@@ -138,9 +139,13 @@ func rangeReply(page []keyrange.Record, more, packed bool) command.Reply {
 		if r.Value != nil {
 			value = command.BulkReply(r.Value)
 		}
-		records[i] = array(command.BulkReply(r.Key), command.StatusReply(cmp.Or(r.Type, command.TypeString.String())),
+		kind := cmp.Or(r.Type, command.TypeString.String())
+		if r.Revision == 0 {
+			kind = "none"
+		}
+		records[i] = array(command.BulkReply(r.Key), command.StatusReply(kind),
 			command.RevisionReply(r.Revision), command.IntReply(int64(r.Size)),
 			command.IntReply(cmp.Or(r.ExpireAt, -1)), value)
 	}
-	return array(command.FlagReply(more), array(records...))
+	return array(append(flags, array(records...))...)
 }

@@ -67,6 +67,7 @@ var handlerNames = map[string]func(*request){
 	"kata|crossslot":   (*request).kataCrossSlot,
 	"kata|conflicts":   (*request).kataConflicts,
 	"kata|last":        (*request).kataLast,
+	"kata|observe":     (*request).kataObserve,
 	"kata|range":       (*request).kataRange,
 
 	"client|capa":     (*request).OK,

@@ -48,6 +48,7 @@ func (d *driver) close() {
 	d.batchMemory.Release() // if no turn has begun with them
 	d.link.turn.End()
 	d.transaction.end()
+	d.responder.endWatch()
 	d.push.Close(lingerTimeout)
 	d.reader.close()
 }

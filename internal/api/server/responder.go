@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/api/server/pubsub"
+	"github.com/katakv/katakv/internal/api/watching"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/store/command"
@@ -34,6 +35,8 @@ type responder struct {
 	output      *output
 	obligations handlerObligations
 
+	// watcher is that of KATA OBSERVE, or nil.
+	watcher *watching.Watcher
 	// replica is set once the client has shown that it is one, and wantsEndMark by REPLCONF capa eof.
 	replica, wantsEndMark bool
 }

@@ -18,7 +18,7 @@
 //
 // # Concurrency
 //
-// A [Table] may be used from any goroutine. It holds its lock while it calls a [Client], which must not block.
-// So may a [Reporter], whose lock is taken before that of the table. [Reporter.Maintain] needs its own goroutine.
-// Only the reporter reads the clock; the simulator runs [Table] and [Reports] as nodes do.
+// A [Table] may be used from any goroutine. It holds its lock while it calls a [Client] or a [Listener], which
+// must not block. So may a [Reporter], whose lock is taken before that of the table. [Reporter.Maintain] needs its own
+// goroutine. Only the reporter reads the clock; the simulator runs [Table] and [Reports] as nodes do.
 package tracking

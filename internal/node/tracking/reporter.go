@@ -61,7 +61,7 @@ func (r *Reporter) StartTracking(ctx context.Context) {
 // also sends heartbeats for the shards that this node leads.
 func (r *Reporter) Maintain(ctx context.Context, gate *doze.Gate) {
 	for gate.Sleep(ctx.Done(), Interval) {
-		if r.table.Clients() > 0 {
+		if r.table.WantsReports() {
 			r.askForReports(false)
 			r.table.Tick(clock.Boot())
 		}

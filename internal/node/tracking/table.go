@@ -31,6 +31,14 @@ type Client interface {
 	Invalidate(keys []string)
 }
 
+// Listener gets the reports themselves, for watches.
+type Listener interface {
+	// Written passes a report that continues its shard's previous one. The report is valid only during the call.
+	Written(w *wire.Written)
+	// Lost says that any key of a shard may have changed without a report.
+	Lost(shard katakv.ShardID)
+}
+
 // Table holds the keys that the clients of a node may have in their caches.
 type Table struct {
 	mu sync.Mutex
@@ -44,8 +52,9 @@ type Table struct {
 	shards  map[katakv.ShardID]*position
 	clients map[Client]struct{}
 	// prefixes has the clients in broadcast mode (BCAST), which are notified of all keys with one of their prefixes.
-	prefixes map[Client][]string
-	maxKeys  int
+	prefixes  map[Client][]string
+	listeners []Listener
+	maxKeys   int
 	// mark counts the reports received.
 	mark Mark
 }
@@ -140,11 +149,39 @@ func (t *Table) Remove(c Client) (keys []string) {
 			t.forget(c, at)
 		}
 	}
-	// Without clients, the leaders' reports are ignored, so the shards' positions in them would become stale.
-	if len(t.clients) == 0 {
+	t.forgetUnwantedShards()
+	return keys
+}
+
+// AddListener registers a listener.
+func (t *Table) AddListener(l Listener) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.listeners = append(t.listeners, l)
+}
+
+// RemoveListener unregisters a listener.
+func (t *Table) RemoveListener(l Listener) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.listeners = slices.DeleteFunc(t.listeners, func(other Listener) bool { return other == l })
+	t.forgetUnwantedShards()
+}
+
+// WantsReports reports whether the table has clients or listeners.
+func (t *Table) WantsReports() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.wantsReports()
+}
+
+func (t *Table) wantsReports() bool { return len(t.clients)+len(t.listeners) > 0 }
+
+// forgetUnwantedShards drops the shards' positions if their reports are ignored from now on, and so would become stale.
+func (t *Table) forgetUnwantedShards() {
+	if !t.wantsReports() {
 		clear(t.shards)
 	}
-	return keys
 }
 
 // Statistics are what INFO shows.
@@ -330,7 +367,7 @@ func (t *Table) Report(from katakv.NodeID, reports []wire.Written, now time.Dura
 // shard's first report, the leader has changed, or a report was lost. Then, and if the report says that any key may
 // have changed, all keys of the shard are invalidated.
 func (t *Table) report(from katakv.NodeID, w *wire.Written, now time.Duration) {
-	if len(t.clients) == 0 {
+	if !t.wantsReports() {
 		return
 	}
 	t.mark++
@@ -346,12 +383,22 @@ func (t *Table) report(from katakv.NodeID, w *wire.Written, now time.Duration) {
 	case w.Term != p.term || w.After != p.index || from != p.leader || w.All:
 		p.history = restarted
 		t.invalidateShard(w.Shard)
+	case len(t.clients) == 0: // listeners need no history
+		p.history = restarted
+		t.notifyListeners(w)
 	default:
+		t.notifyListeners(w)
 		w.EachKey(func(key []byte) { t.invalidateKey(place{w.Shard, string(key)}, w.Index) })
 		t.notifyPrefixes(w)
 		p.add(t.mark, w)
 	}
 	p.leader, p.term, p.index, p.heard = from, w.Term, w.Index, now
+}
+
+func (t *Table) notifyListeners(w *wire.Written) {
+	for _, l := range t.listeners {
+		l.Written(w)
+	}
 }
 
 // notifyPrefixes sends the written keys of a report to the clients in broadcast mode (BCAST): one invalidation message
@@ -391,6 +438,9 @@ func (t *Table) invalidateShard(shard katakv.ShardID) {
 	}
 	for c := range concerned {
 		c.Invalidate(nil)
+	}
+	for _, l := range t.listeners {
+		l.Lost(shard)
 	}
 }
 

@@ -1,11 +1,13 @@
 package syntax
 
 import (
+	"bytes"
+
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyrange"
 )
 
-// rangePrefixAt is the position of the prefix in KATA RANGE and KATA DELRANGE. Options follow it.
+// rangePrefixAt is the position of the prefix in the commands on ranges. Options follow it.
 const rangePrefixAt = 2
 
 // rangeWords returns a KATA command on a range. Its prefix is as long as possible, because that routes the command.
@@ -119,4 +121,36 @@ func ParseKataDelRange(args [][]byte) (r keyrange.Range, onlyCheck bool, err *ka
 		err = r.CheckDeletion()
 	}
 	return r, onlyCheck, err
+}
+
+// Observe has the arguments of KATA OBSERVE.
+type Observe struct {
+	keyrange.Range
+	KeysOnly, Packed bool
+}
+
+// ObserveCommand returns the KATA OBSERVE for a range, with packed records.
+func ObserveCommand(r keyrange.Range, keysOnly bool) [][]byte {
+	words := rangeWords("OBSERVE", r)
+	if keysOnly {
+		words = append(words, []byte("NOVALUES"))
+	}
+	return append(words, []byte("PACKED"))
+}
+
+// ParseKataObserve parses a whole KATA OBSERVE command. The result does not alias args.
+func ParseKataObserve(args [][]byte) (o Observe, err *katakv.Error) {
+	var isExact bool
+	o.Range, err = parseRange(args, func(p *rangeParser) bool {
+		return p.flag("exact", &isExact) || p.flag("novalues", &o.KeysOnly) || p.flag("packed", &o.Packed)
+	})
+	o.Prefix = bytes.Clone(o.Prefix)
+	hasBounds := o.From != nil || o.To != nil
+	switch {
+	case isExact && hasBounds:
+		return o, ErrSyntax
+	case isExact:
+		o.Range = keyrange.OfKey(o.Prefix)
+	}
+	return o, err
 }

@@ -89,7 +89,8 @@ var Packages = map[string]Rule{
 		"internal/node", // its reply loop yields to the connections
 	}},
 
-	"client": {Goroutines: true},
+	"client":      {Goroutines: true},
+	"client/lock": {Goroutines: true},
 
 	"internal/placement":         {Pure: true},
 	"internal/placement/compare": {Pure: true},
@@ -354,7 +355,7 @@ var kernelOwners = []string{
 var Owners = []Owner{
 	{pebblePath, []string{
 		"internal/store/engine/pebble", "internal/store/engine/pebble/tablemap",
-		"internal/store/engine/pebble/spancache",
+		"internal/store/engine/pebble/spancache", "internal/api/watching",
 	}},
 	{pebbleV2Path + "/vfs", []string{
 		"internal/store/disk", "internal/store/engine/pebble", "internal/store/engine/pebble/tablemap",

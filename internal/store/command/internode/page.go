@@ -36,6 +36,15 @@ type Scan struct {
 	OnlyStrings bool
 }
 
+// ScanOfKey returns the scan for the record of one key, with its value.
+func ScanOfKey(database uint8, key []byte) Scan {
+	home := slot.In(database, key)
+	return Scan{
+		Slots: slot.Range{First: home, Last: home}, Bounds: keyrange.Only(key), Count: 1, Bytes: 1,
+		ValuesBelow: katakv.MaxValueBytes + 1,
+	}
+}
+
 // StartAfter returns the [Scan].Start that resumes a listing after the key. In database 0 that is the next possible
 // key. Other databases are in hash order, so there it is the key itself, after a marker byte.
 func StartAfter(database uint8, key []byte) []byte {

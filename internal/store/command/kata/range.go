@@ -22,6 +22,13 @@ var RangeSpec = &command.Spec{
 }
 
 var _ = Commands.Add(RangeSpec, &command.Spec{
+	Name: "kata|observe", Arity: -3, Flags: command.SpecReadOnly | command.SpecAfterSync | command.SpecNoMulti,
+	Syntax: "prefix [EXACT | [FROM key] [TO key]] [NOVALUES] [PACKED]",
+	Target: command.TargetDatabase, Since: sinceRedis, PermissionOf: "get", FeatureLevel: feature.KeyRanges,
+	Complexity: "O(N) for N keys in the range at first, and then O(1) for each change",
+	Summary: "Waits for the next page of the connection's watch of a key or range: first the present records, " +
+		"and then their changes",
+}, &command.Spec{
 	Name: "kata|delrange", Syntax: "prefix [FROM key] [TO key] [CHECK]", Arity: -3,
 	Flags: command.SpecWrite | command.SpecNoTouch, Since: sinceRedis, Access: "RW access delete", PermissionOf: "del",
 	Complexity:   "O(N) for N keys in the range, or in a database other than 0",
