@@ -40,7 +40,7 @@ type member struct {
 	done chan struct{} // closed when cmd has ended
 }
 
-func startEtcd(t *testing.T) store {
+func startEtcd(t *testing.T) *etcdStore {
 	t.Helper()
 	const members = 3
 	binary := build(t, ".", "go.etcd.io/etcd/server/v3")

@@ -30,6 +30,15 @@ var value = strings.Repeat("v", 128)
 // trials is how many trials each fault has.
 var trials = flag.Int("trials", 0, "trials of each fault; 0: twenty where figures are measured, none elsewhere")
 
+// trialsOr returns the flag trials, or full if that is not given. It skips the test unless a measurement is wanted.
+func trialsOr(t *testing.T, full int) int {
+	t.Helper()
+	if *trials == 0 && !require.Full() {
+		t.Skip("builds etcd, for minutes: where figures are measured only, or with -trials 1")
+	}
+	return cmp.Or(*trials, full)
+}
+
 // build returns an executable of a package, with the dependencies that the module in dir asks for.
 func build(t *testing.T, dir, pkg string) string {
 	t.Helper()
@@ -54,10 +63,7 @@ var faults = []fault{
 
 // TestFailoverBesideEtcd makes the same trials with KataKV and with etcd.
 func TestFailoverBesideEtcd(t *testing.T) {
-	if *trials == 0 && !require.Full() {
-		t.Skip("builds etcd, for minutes: where figures are measured only, or with -trials 1")
-	}
-	count := cmp.Or(*trials, fullTrials)
+	count := trialsOr(t, fullTrials)
 	ours, theirs := startKataKV(t), startEtcd(t)
 	for _, f := range faults {
 		var our, their failover.Gaps

@@ -15,7 +15,7 @@ import (
 // katakvStore is KataKV. Its groups are its shards.
 type katakvStore struct{ cluster *localcluster.Cluster }
 
-func startKataKV(t *testing.T) store {
+func startKataKV(t *testing.T) *katakvStore {
 	t.Helper()
 	binary := build(t, "../..", "./cmd/katakv")
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
