@@ -13,12 +13,8 @@ import (
 	"github.com/katakv/katakv/cmd/katakv/metrics"
 	"github.com/katakv/katakv/internal/api/admin"
 	"github.com/katakv/katakv/internal/api/discovery"
-	"github.com/katakv/katakv/internal/api/dispatch"
-	"github.com/katakv/katakv/internal/api/httpapi"
 	"github.com/katakv/katakv/internal/api/server"
-	"github.com/katakv/katakv/internal/api/server/ft"
 	"github.com/katakv/katakv/internal/api/server/pubsub"
-	"github.com/katakv/katakv/internal/api/watching"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/tlsconfig"
 	"github.com/katakv/katakv/internal/node"
@@ -134,16 +130,13 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	var httpServer *admin.Server
 	var open, maxOpen atomic.Int64 // connections of the client ports, which share the limit on open files
 	announcer := newAnnouncer(n, ports)
-	search := ft.New(n, n.Changes, n.Search, n.Activity, &n.Memory.Searches, memory.SearchBytes)
-	pauses := dispatch.NewPauses()
-	watches := watching.NewHub(watching.Config{
-		Topology: n.Topology, Ask: n.Ask, Reports: n.Invalidations, Memory: n.Memory,
-	})
-	defer watches.Stop()
-	clients, pushes := server.NewClients(n.Activity, pauses), pubsub.NewBudget(memory.PushBytes, n.Memory, logger)
+	common := newServices(n, &memory)
+	defer common.watches.Stop()
+	clients := server.NewClients(n.Activity, common.pauses)
+	pushes := pubsub.NewBudget(memory.PushBytes, n.Memory, logger)
 	redis := func(l net.Listener, routing router.Mode, kind discovery.Port, backend server.Backend) *server.Server {
 		port := server.Config{
-			Listener: l, Mode: routing, Backend: backend, Logger: logger, Version: cfg.Version, Search: search,
+			Listener: l, Mode: routing, Backend: backend, Logger: logger, Version: cfg.Version,
 			Open: &open, MaxOpen: &maxOpen, Activity: n.Activity, ResidentBytes: residentBytes, LogLevel: &out.level,
 			Protected: cfg.Protected(), TLS: ports.outgoing, Announce: announcer.encoderFor(kind), Pins: n.Pins,
 			LimitedBytes: n.SharedBytes, Snapshot: mode.rdbWriter(n).temporary, KillScripts: n.Supervisor.Kill,
@@ -152,7 +145,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 			DropIndexes: n.Search.DropAll, SlotsLostFor: n.SlotsLostFor, Reclaim: func() { httpServer.Reclaim() },
 			Confirm: n.Confirmer(), FlushPeerScripts: n.FlushPeerScripts, FindPeerScript: n.FindPeerScript,
 			Memory: n.Memory, MaxCommandBytes: memory.CommandBytes, MaxListedBytes: memory.ListedBytes, Pushes: pushes,
-			Watches: watches,
+			Search: common.search, Watches: common.watches,
 		}
 		mode.adjustPort(&port)
 		return server.New(port)
@@ -165,16 +158,12 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	sentinelServer := newSentinel(cfg, ports, n, plainServer, out)
 	b := &backend{
 		Node: n, Changer: n.Changes, Service: n.Backups, Standby: n.Standby, config: cfg, advertised: ports.advertised,
-		pauses: pauses, series: metrics.Source{
+		pauses: common.pauses, series: metrics.Source{
 			Node: n, Log: out.Stderr, MemoryBytes: cfg.MemoryBytes,
 			Redis: map[string]*server.Server{"cluster": clusterServer, "plain": plainServer},
 		},
 	}
-	kv := httpapi.New(httpapi.Config{
-		Backend: n, Memory: n.Memory, FollowAge: n.Standby.FollowAge, Pauses: pauses, Pins: n.Pins,
-		Activity: n.Activity, DrainedCut: n.Backups.DrainedCut, Search: search, MaxCommandBytes: memory.CommandBytes,
-		Watches: watches,
-	})
+	kv := common.newKV(n, &memory)
 	httpServer = admin.New(admin.Config{
 		Listener: ports.http, Backend: b, KV: kv, Doze: n.Doze, Vitals: b.vitalsReader(),
 		Logger: logger, Protected: cfg.Protected(), Announce: announcer.encoderFor(discovery.HTTP),
@@ -202,7 +191,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	failure := awaitStop(ctx, n, plainServer, cfg, logger)
 	stopTasks()
 	stopAdmitting()
-	watches.Stop()
+	common.watches.Stop()
 	n.Supervisor.BeginShutdown()
 	return shutDown(n, cfg, mode, failure, logger, servers{
 		writers: []stopper{clusterServer, plainServer, kv}, sentinel: sentinelServer, http: httpServer, tasks: &group,

@@ -82,7 +82,7 @@ type Config struct {
 	DrainedCut func(context.Context) (consistentcut.Cut, error)
 	// Pins makes a listing of several shards see one snapshot; nil: each page has its own.
 	Pins *pinning.Service
-	// Watches has the node's watches. They end when it stops.
+	// Watches has the node's watches. Without it, they are refused.
 	Watches *watching.Hub
 	// Search executes the FT.* commands. Without it, the search routes are refused.
 	Search Searcher

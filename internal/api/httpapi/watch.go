@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"bufio"
+	"fmt"
 	"net/http"
 
 	"github.com/katakv/katakv"
@@ -53,7 +54,7 @@ func (x *exchange) watch() *Problem {
 		}
 	}
 	NoteRefusal(x.w, err)
-	_, _ = connectionWriter{x}.Write([]byte(`data: {"event":"error","error":` + string(encode(problemOf(err))) + "}\n\n"))
+	_, _ = fmt.Fprintf(connectionWriter{x}, `data: {"event":"error","error":%s}`+"\n\n", encode(problemOf(err)))
 	return nil
 }
 

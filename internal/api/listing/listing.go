@@ -23,9 +23,6 @@ import (
 // round trips.
 const maxRestarts = 8
 
-var errCanceled = katakv.Errorf(katakv.CodeClusterDown,
-	"the client disconnected, or the node is stopping: retry on another node")
-
 // Config connects a listing to its port.
 type Config struct {
 	Database uint8
@@ -192,7 +189,7 @@ func (l *Listing) Next(user *access.User) ([]keyrange.Record, *katakv.Error) {
 
 func (l *Listing) takeSnapshot() (err *katakv.Error) {
 	if l.ctx.Err() != nil {
-		return errCanceled
+		return router.ErrCanceled
 	}
 	if l.plan != takeSnapshot {
 		return nil

@@ -122,7 +122,7 @@ type Config struct {
 	// Mode is router.Redirect for the cluster port and router.Forward for the plain port.
 	Mode    router.Mode
 	Backend Backend
-	// Watches has the node's watches, for KATA OBSERVE.
+	// Watches has the node's watches, for KATA OBSERVE; nil: that is refused.
 	Watches *watching.Hub
 	// Pins makes listings of several shards see one snapshot; nil: each shard has its own.
 	Pins   *pinning.Service

@@ -102,7 +102,8 @@ func (h *Hub) compare(t *topic, slots slot.Range) *katakv.Error {
 		Memory: &memory, Patience: memoryPatience, Rounds: &h.cfg.Memory.Searches,
 		Run: func(calls []router.Call) { h.execute(t.ctx, calls) },
 	}
-	l, err := listing.New(t.ctx, config, keyrange.Query{Range: t.query.Range, Order: keyrange.Stored, KeysOnly: true}, nil)
+	query := keyrange.Query{Range: t.query.Range, Order: keyrange.Stored, KeysOnly: true}
+	l, err := listing.New(t.ctx, config, query, nil)
 	if err != nil {
 		return err
 	}

@@ -25,8 +25,11 @@ type Watcher struct {
 }
 
 // Watch begins a watch, whose first records reflect every write that was acknowledged before. It does not block, and
-// keeps the slices of the query. The node must have a cluster map.
+// keeps the slices of the query. The node must have a cluster map. A nil hub refuses all watches.
 func (h *Hub) Watch(q Query, user *access.User) (*Watcher, *katakv.Error) {
+	if h == nil {
+		return nil, katakv.Errorf(katakv.CodeUnsupported, "this port has no watches")
+	}
 	level := h.cfg.Topology().Map.FeatureLevel
 	if level < feature.KeyRanges {
 		return nil, command.FeatureLevelError("a watch", feature.KeyRanges, level)

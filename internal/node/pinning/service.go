@@ -31,8 +31,6 @@ const (
 
 var (
 	errUnsteady = katakv.Errorf(katakv.CodeTryAgain, "the shards did not pause long enough for a snapshot: retry")
-	errCanceled = katakv.Errorf(katakv.CodeClusterDown,
-		"the client disconnected, or the node is stopping: retry on another node")
 )
 
 // Config connects a Service to its node.
@@ -128,7 +126,7 @@ func (s *Service) Take(ctx context.Context, scope Scope) (*Snapshot, *katakv.Err
 // await returns the next snapshot of a scope.
 func (s *Service) await(ctx context.Context, scope Scope) (*Snapshot, *katakv.Error) {
 	snapshot := s.join(scope)
-	err := errCanceled
+	err := router.ErrCanceled
 	select {
 	case <-snapshot.taken:
 		err = snapshot.err

@@ -26,9 +26,6 @@ import (
 // side looks disconnected, and should get quick answers.
 const disconnectGrace = 500 * time.Millisecond
 
-var errCanceled = katakv.Errorf(katakv.CodeClusterDown,
-	"the client disconnected, or the node is stopping: retry on another node")
-
 // Options are those of [Service.Run]. All may be zero.
 type Options struct {
 	Client router.Client
@@ -81,7 +78,7 @@ func (s *Service) Run(ctx context.Context, ix *schema.Index, request *search.Req
 			return err
 		}
 		if c.canceled() || s.ctx.Err() != nil {
-			return errCanceled
+			return router.ErrCanceled
 		}
 		pause, err := g.Receive(s.execute(c, request, operations, held))
 		if err != nil {

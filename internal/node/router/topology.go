@@ -13,6 +13,10 @@ import (
 var ErrNoCluster = katakv.Errorf(katakv.CodeLoading,
 	"this node is not part of a cluster yet: see its log, or without --peers and --join run katakv cluster create")
 
+// ErrCanceled ends a read of several steps whose context has ended.
+var ErrCanceled = katakv.Errorf(katakv.CodeClusterDown,
+	"the client disconnected, or the node is stopping: retry on another node")
+
 // Topology is one node's view of the cluster: the map and who leads. It is immutable.
 type Topology struct {
 	// Version rises with every change that the router makes to its view.

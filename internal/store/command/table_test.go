@@ -87,7 +87,7 @@ func checkExecution(t *testing.T, s *command.Spec) {
 	if reads && writes {
 		t.Errorf("%s both writes and only reads", s.FullName())
 	}
-	if s.FullName() == "kata|range" { // the server merges internal scans of its database
+	if s.FullName() == "kata|range" || s.FullName() == "kata|observe" { // the server merges internal scans of its database
 		return
 	}
 	// FLUSHALL is executed as many deletions of slots, MIGRATE and MOVE as DUMP and DEL, FT.* as internal requests.

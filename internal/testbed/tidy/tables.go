@@ -81,7 +81,7 @@ var Packages = map[string]Rule{
 	"internal/base/workers":      {Goroutines: true},
 	"internal/base/group": {Goroutines: true, OnlyFrom: []string{
 		"internal/node", "internal/node/backupsource", "internal/node/membership", "internal/node/statetransfer",
-		"internal/node/clientaffinity", "internal/raft/transport",
+		"internal/node/clientaffinity", "internal/raft/transport", "internal/api/watching",
 	}},
 	"internal/base/socket": {OnlyFrom: []string{
 		"internal/base/tlsconfig", "internal/raft/transport",
@@ -380,7 +380,7 @@ var Owners = []Owner{
 	{"go.opentelemetry.io/collector/pdata", []string{"internal/base/journey/otlp"}},
 	{"github.com/google/btree", []string{
 		"internal/store/engine", "internal/store/engine/memtable", "internal/store/kv/subkeytree",
-		"internal/store/collection/collectiontest", "internal/store/engine/pebble/spancache",
+		"internal/store/collection/collectiontest", "internal/store/engine/pebble/spancache", "internal/api/watching",
 	}},
 	{"github.com/klauspost/compress", []string{"internal/ops/archive"}},
 	{"github.com/blevesearch/snowballstem", []string{"internal/store/search/text"}},
