@@ -298,6 +298,8 @@ var Packages = map[string]Rule{
 	"bench/internal/fio":      {TestHelp: true},
 	"bench/internal/slowdisk": {TestHelp: true},
 
+	"examples/wallet": {Goroutines: true},
+
 	"test/chaos":         {Goroutines: true, TestHelp: true},
 	"test/costs":         {TestHelp: true},
 	"test/documents":     {Goroutines: true, TestHelp: true},
@@ -414,7 +416,7 @@ var Owners = []Owner{
 		"internal/api/startupserver", "cmd/katakv/config", "internal/api/adminapi", "internal/node/membership",
 	}},
 	{"net/http", []string{
-		"examples/cdc", "cmd/katakv/kubernetes",
+		"examples/cdc", "examples/wallet", "cmd/katakv/kubernetes",
 		"internal/api/admin", "internal/api/adminapi", "internal/api/httpapi", "internal/api/discovery",
 		"internal/ops/archive",           // watches the requests of the S3 client
 		"internal/ops/redisdata/keycopy", // reads a cluster's feed of changes
