@@ -164,6 +164,13 @@ ready() { # LOG: waits until what runs there is ready
 	cat "$1"
 	exit 1
 }
+streamed() { # LOG COUNT: waits for that many lines, and prints them. Empty lines and heartbeats do not count.
+	for _ in $(seq 600); do
+		[ "$(grep -cvE '^:?$' "$1")" -ge "$2" ] && break
+		sleep 0.1
+	done
+	grep -vE '^:?$' "$1"
+}
 interrupt() { # presses Ctrl-C for every "sh server" block, each of which has its own process group
 	for server in $servers; do
 		kill -INT -- -$server
@@ -197,11 +204,19 @@ func (s *manualScript) writeBesideRedis(page string, blocks []manual.Block) {
 func (s *manualScript) write(page string, blocks []manual.Block) {
 	s.page = filepath.Base(page)
 	s.text.WriteString("cd \"$folder\"\n")
+	var streams []manual.Step
 	for _, b := range blocks {
 		switch {
 		case b.Mode == "not-run":
+		case b.Language == "go" && b.Mode != "":
+			fmt.Fprintf(&s.text, "cat >%s <<'END OF PROGRAM'\n%sEND OF PROGRAM\n", b.Mode, b.Code)
 		case b.Language == "go":
 			s.program = b.Code
+		case b.Language == "console" && b.Mode == "server":
+			for _, step := range b.Transcript() {
+				s.startStream(step)
+				streams = append(streams, step)
+			}
 		case b.Language == "console":
 			for _, step := range b.Transcript() {
 				s.add(step, step.Command)
@@ -217,8 +232,20 @@ func (s *manualScript) write(page string, blocks []manual.Block) {
 			s.add(manual.Step{Line: b.Line, Output: "..."}, "set -e\n"+b.Code+"set +e")
 		}
 	}
+	for _, step := range streams {
+		lines := strings.FieldsFunc(step.Output, func(r rune) bool { return r == '\n' })
+		s.add(step, fmt.Sprintf("streamed %s %d", streamLog(step), len(lines)))
+	}
 	s.text.WriteString("true\n") // a console may show what fails
 }
+
+// startStream runs a command in the background, and waits for its first line. The page's end checks its output.
+func (s *manualScript) startStream(step manual.Step) {
+	fmt.Fprintf(&s.text, ": >%[2]s\nset -m\n{\n%[1]s} >%[2]s 2>&1 </dev/null &\nset +m\nservers+=\" $!\"\nstreamed %[2]s 1 >/dev/null\n",
+		step.Command, streamLog(step))
+}
+
+func streamLog(step manual.Step) string { return fmt.Sprintf("~/stream-%d.log", step.Line) }
 
 func (s *manualScript) add(step manual.Step, code string) {
 	fmt.Fprintf(&s.text, "printf '\\n@@ line %d\\n'\n%s\n", step.Line, code)

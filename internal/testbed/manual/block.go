@@ -10,7 +10,7 @@ import (
 type Block struct {
 	Line     int    // of its first line of code, counted from 1
 	Language string // such as "sh"
-	Mode     string // the word after the language: "", "server", "not-run"
+	Mode     string // the word after the language: "", "server", "not-run", or a file name
 	Code     string
 }
 

@@ -8,7 +8,9 @@
 //   - `console`: commands after a `$`, input of the last one after a prompt such as `127.0.0.1:7301>`, and their
 //     output;
 //   - `sh server`: a command that runs until the end of the page;
-//   - `go`: a program, or a part of one.
+//   - `console server`: such a command and its output, which later blocks may cause;
+//   - `go`: a program, or a part of one;
+//   - `go main.go`: a file that the reader saves under that name.
 //
 // A block that cannot be run has "not-run" after its language: `sh not-run`. Rendered pages do not show these words.
 //
