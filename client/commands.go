@@ -2,11 +2,8 @@ package client
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
-
-	"github.com/katakv/katakv/internal/base/slot"
 )
 
 // Commands are the commands of the store, with the options of their calls. [Client] and [Session] embed them;
@@ -43,9 +40,10 @@ func do[T any](ctx context.Context, c Commands, o operation[T]) (T, error) {
 // its own result or error afterwards. Each write gets a request id of its own, unless the options set or disable it.
 // With [Tell], runAll also reports which replicas answered.
 func (c Commands) runAll(ctx context.Context, calls []*call) {
-	if c.set.databaseChosen && (c.set.database < 0 || c.set.database >= slot.Single) {
+	invalid := c.set.checkDatabase()
+	if invalid != nil {
 		for _, k := range calls {
-			k.fail(fmt.Errorf("there is no database %d: choose 0 to %d", c.set.database, slot.Single-1), nil)
+			k.fail(invalid, nil)
 		}
 		return
 	}

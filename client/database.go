@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"strconv"
 
@@ -10,6 +11,14 @@ import (
 
 // scanPageSize is the COUNT of each SCAN: few exchanges, and short ones.
 const scanPageSize = "1000"
+
+// checkDatabase returns an error if an option has chosen a database that does not exist.
+func (s *settings) checkDatabase() error {
+	if s.database < 0 || s.database >= slot.Single {
+		return fmt.Errorf("there is no database %d: choose 0 to %d", s.database, slot.Single-1)
+	}
+	return nil
+}
 
 // chooseDatabase decides whether the call is sent with the prefix KATA IN, which names its database. plain says that
 // the client uses plain ports. Clusters may give plain ports another default database, so database 0 is named there

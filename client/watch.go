@@ -72,8 +72,13 @@ var errWatchedOption = errors.New("the range of a watch takes only a prefix, bou
 // connection of its own, and keeps the name and revision of each key.
 func (c Commands) Watch(ctx context.Context, r Range) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
-		if r.query.After != nil || r.reverse || r.unordered || r.isLimited {
-			yield(Event{}, refused(observeName, errWatchedOption))
+		invalid := c.set.checkDatabase()
+		hasListingOption := r.query.After != nil || r.reverse || r.unordered || r.isLimited
+		if hasListingOption {
+			invalid = errWatchedOption
+		}
+		if invalid != nil {
+			yield(Event{}, refused(observeName, invalid))
 			return
 		}
 		w := watch{Commands: c, keys: r.query.Range, known: map[string]knownKey{}, yield: yield}
@@ -106,6 +111,8 @@ type watch struct {
 
 type knownKey struct {
 	revision katakv.Revision
+	// hasValue can change without the revision, with the permission to read a document.
+	hasValue bool
 	// reset is the [watch.resets] at which a node has last sent the key.
 	reset int
 }
@@ -203,13 +210,14 @@ func (w *watch) deliver(reply Value) error {
 
 // record notes the state of a key, and sends an event if that has changed. An absent key has the revision zero.
 func (w *watch) record(e Entry) {
-	hasChanged := w.known[e.Key].revision != e.Revision
+	before, hasValue := w.known[e.Key], e.Value != nil
+	hasChanged := before.revision != e.Revision || before.hasValue != hasValue
 	event := Event{Kind: EventSet, Entry: e}
 	if e.Revision == 0 {
 		delete(w.known, e.Key)
 		event = Event{Kind: EventDeleted, Entry: Entry{Key: e.Key}}
 	} else {
-		w.known[e.Key] = knownKey{e.Revision, w.resets}
+		w.known[e.Key] = knownKey{e.Revision, hasValue, w.resets}
 	}
 	if hasChanged {
 		w.send(event)
