@@ -87,6 +87,7 @@ func Acquire(ctx context.Context, c client.Commands, key string, options Options
 			}
 			retry, failures = nil, 0
 			if s.isHeld {
+				retry = s.expiry()
 				continue
 			}
 		case <-retry:
@@ -110,17 +111,35 @@ func mayRetry(ctx context.Context, err error) bool {
 
 // sighting is what a watch has found out about a lock.
 type sighting struct {
-	isHeld bool
-	err    error
+	isHeld    bool
+	expiresAt time.Time
+	err       error
+}
+
+// expiry fires when a held lock expires unless it is renewed. A watch reports an expiry only once the key is deleted,
+// which can take many seconds. If this machine's clock is wrong, an attempt is merely early or late.
+func (s sighting) expiry() <-chan time.Time {
+	if s.expiresAt.IsZero() {
+		return nil
+	}
+	return time.After(time.Until(s.expiresAt))
 }
 
 // watchInBackground reports the state of a lock whenever its key changes, until ctx ends.
 func watchInBackground(ctx context.Context, c client.Commands, key string) <-chan sighting {
 	sightings := make(chan sighting)
 	go func() {
-		for holder, err := range Observe(ctx, c, key) {
+		var record client.Record
+		for event, err := range c.WatchKey(ctx, key) {
+			switch event.Kind {
+			case client.EventSet, client.EventDeleted:
+				record = event.Record
+			case client.EventInterrupted:
+				continue
+			default:
+			}
 			select {
-			case sightings <- sighting{holder.IsHeld(), err}:
+			case sightings <- sighting{record.Revision != 0, record.ExpiresAt, err}:
 			case <-ctx.Done():
 				return
 			}
