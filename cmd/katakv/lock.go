@@ -98,9 +98,13 @@ func runLocked(ctx context.Context, cmd *cobra.Command, args []string, l *lock.L
 	child.Cancel = func() error { return child.Process.Signal(syscall.SIGTERM) }
 	child.WaitDelay = lockedStopDelay
 	err := child.Run()
-	exit, hasExited := errors.AsType[*exec.ExitError](err)
-	if hasExited && exit.Exited() {
-		return exitStatus(exit.ExitCode())
+	// Run returns the error of ctx even if the command has handled SIGTERM and succeeded.
+	switch state := child.ProcessState; {
+	case state == nil, !state.Exited():
+		return err
+	case state.Success():
+		return nil
+	default:
+		return exitStatus(state.ExitCode())
 	}
-	return err
 }
