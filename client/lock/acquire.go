@@ -85,7 +85,7 @@ func Acquire(ctx context.Context, c client.Commands, key string, options Options
 			if s.err != nil {
 				return nil, fmt.Errorf("lock %q: %w", key, s.err)
 			}
-			retry, failures = nil, 0
+			failures = 0
 			if s.isHeld {
 				retry = s.expiry()
 				continue
