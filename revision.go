@@ -8,7 +8,7 @@ import (
 
 // Revision identifies one write of a key: the index of its log entry, and the position of its operation in the entry.
 // A later write of the same key has a higher revision, even if the key was deleted in between. Revisions of different
-// keys cannot be compared. Zero is no revision.
+// keys or clusters cannot be compared. Zero is no revision.
 //
 //	+-------------------+-----------------------+
 //	| index, 43 bits    | position, 20 bits     |   the highest bit is 0

@@ -58,7 +58,7 @@ func WithoutRequestID() Option {
 }
 
 // RequestID sets the request id of one write, so that the caller can send the same write again later, even from another
-// process: for at least five minutes, a command with that id takes effect once and each attempt gets the same reply. An
+// process: for four minutes, a command with that id takes effect once and each attempt gets the same reply. An
 // id has 1 to 128 bytes, and each write needs its own.
 func RequestID(id string) Option {
 	return func(s *settings) { s.id, s.noID = id, false }

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"hash/maphash"
 	"iter"
 	"maps"
 	"slices"
@@ -109,10 +110,13 @@ type watch struct {
 	stopped  bool
 }
 
+var valueSeed = maphash.MakeSeed()
+
 type knownKey struct {
 	revision katakv.Revision
-	// hasValue can change without the revision, with the permission to read a document.
-	hasValue bool
+	// value is a hash. The value can change without the revision: with the permission to read a document, or if an
+	// address now leads to another cluster.
+	value uint64
 	// reset is the [watch.resets] at which a node has last sent the key.
 	reset int
 }
@@ -210,14 +214,14 @@ func (w *watch) deliver(reply Value) error {
 
 // record notes the state of a key, and sends an event if that has changed. An absent key has the revision zero.
 func (w *watch) record(e Entry) {
-	before, hasValue := w.known[e.Key], e.Value != nil
-	hasChanged := before.revision != e.Revision || before.hasValue != hasValue
+	before, value := w.known[e.Key], maphash.Bytes(valueSeed, e.Value)
+	hasChanged := before.revision != e.Revision || e.Revision != 0 && before.value != value
 	event := Event{Kind: EventSet, Entry: e}
 	if e.Revision == 0 {
 		delete(w.known, e.Key)
 		event = Event{Kind: EventDeleted, Entry: Entry{Key: e.Key}}
 	} else {
-		w.known[e.Key] = knownKey{e.Revision, hasValue, w.resets}
+		w.known[e.Key] = knownKey{e.Revision, value, w.resets}
 	}
 	if hasChanged {
 		w.send(event)

@@ -29,6 +29,11 @@ var ErrHeld = errors.New("the lock is held")
 // retryDelays apply while a waiter's watch does not show a holder, although its attempts fail.
 var retryDelays = backoff.Exponential{First: 10 * time.Millisecond, Max: time.Second}
 
+// Store is a [*client.Client], or its [client.Commands] with options such as the database.
+type Store interface {
+	With(options ...client.Option) client.Commands
+}
+
 // Options configure an acquisition. The zero value works.
 type Options struct {
 	// TTL is how long the lock outlives its last renewal. Zero means [DefaultTTL].
@@ -37,8 +42,8 @@ type Options struct {
 	Name string
 }
 
-// TryAcquire takes a lock if it is free, and otherwise returns [ErrHeld]. c chooses the database.
-func TryAcquire(ctx context.Context, c client.Commands, key string, options Options) (*Lock, error) {
+// TryAcquire takes a lock if it is free, and otherwise returns [ErrHeld].
+func TryAcquire(ctx context.Context, c Store, key string, options Options) (*Lock, error) {
 	ttl := cmp.Or(options.TTL, DefaultTTL)
 	switch {
 	case ttl < MinTTL:
@@ -46,7 +51,7 @@ func TryAcquire(ctx context.Context, c client.Commands, key string, options Opti
 	case len(options.Name) > maxNameBytes:
 		return nil, fmt.Errorf("lock %q: the name is over the limit of %d bytes: shorten it", key, maxNameBytes)
 	}
-	own := claim{c: c, key: key, ttl: ttl, value: Holder{ID: rand.Text(), Name: options.Name}.value()}
+	own := claim{c: c.With(), key: key, ttl: ttl, value: Holder{ID: rand.Text(), Name: options.Name}.value()}
 	written := time.Now()
 	change, err := own.write(ctx, client.IfAbsent())
 	token, isTaken := change.Revision, change.Applied
@@ -68,7 +73,7 @@ func TryAcquire(ctx context.Context, c client.Commands, key string, options Opti
 
 // Acquire waits until it holds a lock. It outlasts failures of the cluster, and returns an error only if ctx ends, the
 // client is closed, or no retry can help. ctx does not limit how long the lock is held.
-func Acquire(ctx context.Context, c client.Commands, key string, options Options) (*Lock, error) {
+func Acquire(ctx context.Context, c Store, key string, options Options) (*Lock, error) {
 	l, err := TryAcquire(ctx, c, key, options)
 	if !mayRetry(ctx, err) {
 		return l, err
@@ -85,9 +90,8 @@ func Acquire(ctx context.Context, c client.Commands, key string, options Options
 			if s.err != nil {
 				return nil, fmt.Errorf("lock %q: %w", key, s.err)
 			}
-			failures = 0
+			retry, failures = nil, 0
 			if s.isHeld {
-				retry = s.expiry()
 				continue
 			}
 		case <-retry:
@@ -111,35 +115,17 @@ func mayRetry(ctx context.Context, err error) bool {
 
 // sighting is what a watch has found out about a lock.
 type sighting struct {
-	isHeld    bool
-	expiresAt time.Time
-	err       error
-}
-
-// expiry fires when a held lock expires unless it is renewed. A watch reports an expiry only once the key is deleted,
-// which can take many seconds. If this machine's clock is wrong, an attempt is merely early or late.
-func (s sighting) expiry() <-chan time.Time {
-	if s.expiresAt.IsZero() {
-		return nil
-	}
-	return time.After(time.Until(s.expiresAt))
+	isHeld bool
+	err    error
 }
 
 // watchInBackground reports the state of a lock whenever its key changes, until ctx ends.
-func watchInBackground(ctx context.Context, c client.Commands, key string) <-chan sighting {
+func watchInBackground(ctx context.Context, c Store, key string) <-chan sighting {
 	sightings := make(chan sighting)
 	go func() {
-		var record client.Record
-		for event, err := range c.WatchKey(ctx, key) {
-			switch event.Kind {
-			case client.EventSet, client.EventDeleted:
-				record = event.Record
-			case client.EventInterrupted:
-				continue
-			default:
-			}
+		for holder, err := range Observe(ctx, c, key) {
 			select {
-			case sightings <- sighting{record.Revision != 0, record.ExpiresAt, err}:
+			case sightings <- sighting{holder.IsHeld(), err}:
 			case <-ctx.Done():
 				return
 			}

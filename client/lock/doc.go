@@ -1,6 +1,6 @@
 // Package lock provides distributed locks and leader elections.
 //
-//	l, err := lock.Acquire(ctx, c.Commands, "locks/report", lock.Options{})
+//	l, err := lock.Acquire(ctx, c, "locks/report", lock.Options{})
 //	if err != nil {
 //		return err
 //	}

@@ -16,7 +16,7 @@ func Example() {
 	defer stop()
 	ctx := context.Background()
 
-	l, err := lock.Acquire(ctx, c.Commands, "locks/report", lock.Options{})
+	l, err := lock.Acquire(ctx, c, "locks/report", lock.Options{})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -42,11 +42,11 @@ func ExampleObserve() {
 	defer stop()
 	ctx := context.Background()
 
-	term, err := lock.Acquire(ctx, c.Commands, "leader", lock.Options{Name: "worker-1"})
+	term, err := lock.Acquire(ctx, c, "leader", lock.Options{Name: "worker-1"})
 	if err != nil {
 		log.Fatal(err)
 	}
-	for leader, err := range lock.Observe(ctx, c.Commands, "leader") {
+	for leader, err := range lock.Observe(ctx, c, "leader") {
 		if err != nil {
 			log.Fatal(err)
 		}

@@ -31,18 +31,18 @@ func holderOf(r client.Record) Holder {
 }
 
 // CurrentHolder returns who holds a lock.
-func CurrentHolder(ctx context.Context, c client.Commands, key string) (Holder, error) {
+func CurrentHolder(ctx context.Context, c Store, key string) (Holder, error) {
 	record, err := c.With(client.Strong()).GetRecord(ctx, key)
 	return holderOf(record), err
 }
 
 // Observe returns the present holder of a lock, or the zero value, and then each change. It may skip a holder who is
 // gone already. It continues and ends as [client.Commands.Watch] does.
-func Observe(ctx context.Context, c client.Commands, key string) iter.Seq2[Holder, error] {
+func Observe(ctx context.Context, c Store, key string) iter.Seq2[Holder, error] {
 	return func(yield func(Holder, error) bool) {
 		var holder Holder
 		hasYielded := false
-		for event, err := range c.WatchKey(ctx, key) {
+		for event, err := range c.With().WatchKey(ctx, key) {
 			if err != nil {
 				yield(Holder{}, err)
 				return

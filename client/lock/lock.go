@@ -91,7 +91,7 @@ func (l *Lock) renew(written time.Time) {
 }
 
 // Token returns the fencing token: the revision at which the lock was acquired. Each later holder of the same key has a
-// higher one. Renewals do not change it.
+// higher one, within one cluster. Renewals do not change it.
 func (l *Lock) Token() katakv.Revision { return l.token }
 
 // Context returns a context that ends with the cause [ErrLost] or [ErrReleased]. It has the values of the context of

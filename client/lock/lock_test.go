@@ -207,9 +207,9 @@ func TestLockOfAClosedClientExpires(t *testing.T) {
 	if successor.Token() <= abandoned.Token() {
 		t.Errorf("got the token %v after %v", successor.Token(), abandoned.Token())
 	}
-	_, err := lock.Acquire(f.ctx, c.Commands, key, lasting)
+	_, err := lock.Acquire(f.ctx, c, key, lasting)
 	f.want("Acquire", err, client.ErrClosed)
-	_, err = lock.CurrentHolder(f.ctx, c.Commands, key)
+	_, err = lock.CurrentHolder(f.ctx, c, key)
 	f.want("CurrentHolder", err, client.ErrClosed)
 }
 

@@ -184,12 +184,26 @@ func (a *nodeAddress) resolve(ctx context.Context) {
 	if a.answered {
 		return
 	}
-	given := strings.FieldsFunc(a.given, func(r rune) bool { return r == ',' || r == ' ' })
+	given := a.list()
 	if len(given) > 1 {
 		given = []string{a.choose(ctx, given)}
 	}
 	addresses, answered := resolveAddresses(ctx, a.cmd.ErrOrStderr(), a.resolver, given)
 	a.resolved, a.answered = addresses[0], answered
+}
+
+func (a *nodeAddress) list() []string {
+	return strings.FieldsFunc(a.given, func(r rune) bool { return r == ',' || r == ' ' })
+}
+
+// all returns the port that the command needs of every node in --addr.
+func (a *nodeAddress) all(ctx context.Context) []string {
+	given := a.list()
+	if len(given) <= 1 {
+		return []string{a.get()}
+	}
+	addresses, _ := resolveAddresses(ctx, a.cmd.ErrOrStderr(), a.resolver, given)
+	return addresses
 }
 
 // choose picks one of several addresses in --addr: the first at which a node responds with its ports. Failing that, it

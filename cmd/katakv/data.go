@@ -90,7 +90,7 @@ func (f *dataFlags) openClient(ctx context.Context) (*client.Client, error) {
 		return nil, err
 	}
 	_ = conn.Close()
-	settings := targetConfig(ctx, []string{conn.Addr()})
+	settings := targetConfig(ctx, f.addr.all(ctx))
 	settings.CallTimeout = min(f.timeout, client.MaxCallTimeout)
 	if f.database != 0 {
 		settings.Options = []client.Option{client.Database(f.database)}

@@ -34,7 +34,7 @@ func newLockCommand() *cobra.Command {
 $KATA_LOCK_TOKEN, as a number, and its exit code becomes that of katakv. If the lock is lost, the command gets SIGTERM.
 
 Without a command, print the token and hold the lock until interrupted. For an election, give each candidate a --name,
-and follow the leader with 'katakv watch KEY'.`,
+and follow the leader with 'katakv watch KEY'. To outlast the failure of a node, list several in --addr.`,
 		Example: `  katakv lock locks/report -- ./build-report
   katakv lock leader --name worker-1`,
 		Args: cobra.MinimumNArgs(1),
@@ -59,7 +59,7 @@ func (f *lockFlags) run(cmd *cobra.Command, args []string) error {
 	if f.noWait {
 		acquire = lock.TryAcquire
 	}
-	l, err := acquire(ctx, c.Commands, args[0], f.options)
+	l, err := acquire(ctx, c, args[0], f.options)
 	if err != nil {
 		return err
 	}

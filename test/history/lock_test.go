@@ -217,7 +217,7 @@ type holding struct {
 
 func (k *contender) holdOnce(ctx context.Context, c *client.Client, kind conduct) error {
 	holder, asked := fmt.Sprint(k.name, len(k.tenures)), k.now()
-	l, err := lock.Acquire(ctx, c.Commands, lockKey, lock.Options{TTL: lockTTL, Name: holder})
+	l, err := lock.Acquire(ctx, c, lockKey, lock.Options{TTL: lockTTL, Name: holder})
 	if err != nil {
 		return err
 	}
@@ -304,7 +304,7 @@ func (h holding) write(ctx context.Context) (guardedWrite, error) {
 	if !errors.Is(err, client.ErrConditionFailed) {
 		return w, errors.Join(err, ctx.Err())
 	}
-	current, err := lock.CurrentHolder(ctx, h.writer.Commands, lockKey)
+	current, err := lock.CurrentHolder(ctx, h.writer, lockKey)
 	if current.Name == h.holder {
 		err = fmt.Errorf("the guard has rejected %s, although its holder has the lock", w.id)
 	}

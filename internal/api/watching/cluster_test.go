@@ -136,7 +136,8 @@ func (s shard) Page(scan internode.Scan) internode.Page {
 		if r.Size >= scan.ValuesBelow {
 			r.Value = nil
 		}
-		if exists && scan.Contains(r.Key) && scan.Slots.Contains(slot.Of(r.Key)) {
+		hasExpired := r.ExpireAt != 0 && r.ExpireAt < time.Now().UnixMilli()
+		if exists && !hasExpired && scan.Contains(r.Key) && scan.Slots.Contains(slot.Of(r.Key)) {
 			page.Packed, page.Count = r.Append(page.Packed), page.Count+1
 		}
 	}

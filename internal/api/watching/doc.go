@@ -26,4 +26,5 @@
 //	listener    there are topics
 //	lane        it has keys to read
 //	refresh     its topic has stale slots
+//	expiry      the lanes read the expired keys of its topic
 package watching

@@ -139,7 +139,7 @@ func (h *Hub) charge(t *topic, grownBytes int) {
 func (h *Hub) chargeLocked(t *topic, grownBytes int) {
 	t.chargedBytes += grownBytes
 	h.mu.heldBytes += grownBytes
-	limit := (h.cfg.Memory.Attainable() + h.mu.heldBytes) / memoryShare
+	limit := h.cfg.Memory.Attainable()/memoryShare + h.mu.heldBytes/memoryShare // the sum could overflow
 	isWithinLimit := grownBytes <= 0 || h.mu.heldBytes <= limit
 	if isWithinLimit && h.mu.memory.Hold(h.mu.heldBytes) {
 		return

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"testing"
 	"testing/synctest"
@@ -172,6 +173,32 @@ func TestABurstBeyondTheQueuesIsFoundByListing(t *testing.T) {
 		}
 		_ = w.follow(t)
 		w.checkCopy(t, c)
+	})
+}
+
+func TestAnExpiryNeedsNoReport(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, began := newCluster(t, math.MaxInt), time.Now()
+		w := c.watch(t, prefix(""))
+		_, _ = w.next(t)
+		for _, ttl := range []time.Duration{time.Hour, 2 * time.Second, time.Second} {
+			key := ttl.String()
+			c.write(key, []byte("value"), false)
+			c.change(func() {
+				r := c.records[key]
+				r.ExpireAt = began.Add(ttl).UnixMilli()
+				c.records[key] = r
+			})
+			c.heartbeat()
+			_, _ = w.next(t)
+		}
+		for _, ttl := range []time.Duration{time.Second, 2 * time.Second} {
+			_, _ = w.next(t)
+			_, isThere := w.copied[ttl.String()]
+			if late := time.Since(began) - ttl; isThere || late > 20*time.Millisecond {
+				t.Errorf("%v after the end of a TTL of %v, the copy has %d keys", late, ttl, len(w.copied))
+			}
+		}
 	})
 }
 

@@ -62,13 +62,19 @@ func (h *Hub) queueLocked(n name) *batch {
 
 // readAgain has keys of a topic read, and waits for that.
 func (h *Hub) readAgain(t *topic, keys []string) *katakv.Error {
-	var batches []*batch
-	h.mu.Lock()
-	for _, key := range keys {
-		batches = append(batches, h.queueLocked(name{t.query.Database, key}))
+	for chunk := range slices.Chunk(keys, maxQueuedKeys/2) { // so reported keys need not wait long, and find room
+		var batches []*batch
+		h.mu.Lock()
+		for _, key := range chunk {
+			batches = append(batches, h.queueLocked(name{t.query.Database, key}))
+		}
+		h.mu.Unlock()
+		err := await(t, slices.Compact(batches))
+		if err != nil {
+			return err
+		}
 	}
-	h.mu.Unlock()
-	return await(t, slices.Compact(batches))
+	return nil
 }
 
 // runningBatches returns the batches that the lanes of some slots are reading.
@@ -144,5 +150,6 @@ func (h *Hub) publish(lookups []*lookup) {
 	}
 	for t, changed := range records {
 		h.charge(t, t.store(changed))
+		h.scheduleExpiry(t)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/katakv/katakv/internal/base/keyrange"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 // maxListings limits the topics that are listed at a time, since a new leader may make thousands of them stale.
@@ -85,13 +84,7 @@ func (h *Hub) refresh(t *topic, slots slot.Range) *katakv.Error {
 	t.withView(func(v *view) {
 		deleted = v.unlisted(func(key []byte) bool { return slots.Contains(slot.In(t.query.Database, key)) })
 	})
-	for keys := range slices.Chunk(deleted, internode.PageRecords) {
-		err = h.readAgain(t, keys)
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return h.readAgain(t, deleted)
 }
 
 // compare lists a topic's keys in some slots, and has those read whose revisions it lacks.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyrange"
@@ -52,6 +53,9 @@ type topic struct {
 		cursors map[*cursor]struct{}
 		// changed, unless nil, is closed at the next change.
 		changed chan struct{}
+		// expiry is the timer for the first TTL, which is due at expiryAt. That is zero unless it runs.
+		expiry   *time.Timer
+		expiryAt time.Time
 	}
 }
 

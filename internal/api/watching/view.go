@@ -2,6 +2,7 @@ package watching
 
 import (
 	"bytes"
+	"cmp"
 
 	"github.com/google/btree"
 
@@ -10,7 +11,7 @@ import (
 
 const (
 	// entryBytes is the memory of an entry and of its places in the trees, without its key and value.
-	entryBytes = 176
+	entryBytes = 184
 	// maxTombstones is how many deletions are kept for a slow watcher, before it must begin again. It is twice the
 	// largest atomic deletion of a range.
 	maxTombstones = 100_000
@@ -40,6 +41,8 @@ func (e *entry) bytes() int { return entryBytes + len(e.Key) + len(e.Value) }
 // view is a copy of some records, in the order of their keys and in that of their last changes.
 type view struct {
 	byKey, byChange *btree.BTreeG[*entry]
+	// byExpiry has the entries with a TTL.
+	byExpiry *btree.BTreeG[*entry]
 	// last is the latest change, and forgotten the latest deletion whose tombstone is gone.
 	last, forgotten sequence
 	// tombstones are in the order of their changes. Some have been replaced since.
@@ -55,7 +58,10 @@ func newView() view {
 	return view{
 		byKey:    btree.NewG(treeDegree, func(a, b *entry) bool { return bytes.Compare(a.Key, b.Key) < 0 }),
 		byChange: btree.NewG(treeDegree, func(a, b *entry) bool { return a.changed < b.changed }),
-		pruneAt:  minPruned,
+		byExpiry: btree.NewG(treeDegree, func(a, b *entry) bool {
+			return cmp.Or(cmp.Compare(a.ExpireAt, b.ExpireAt), cmp.Compare(a.changed, b.changed)) < 0
+		}),
+		pruneAt: minPruned,
 	}
 }
 
@@ -71,10 +77,14 @@ func (v *view) store(r keyrange.Record) {
 	}
 	if found {
 		v.byChange.Delete(old)
+		v.byExpiry.Delete(old)
 		v.bytes -= old.bytes()
 	}
 	v.byKey.ReplaceOrInsert(e)
 	v.byChange.ReplaceOrInsert(e)
+	if e.ExpireAt != 0 {
+		v.byExpiry.ReplaceOrInsert(e)
+	}
 	v.last = e.changed
 	v.bytes += e.bytes()
 	if e.isTombstone() {
@@ -124,6 +134,17 @@ func (v *view) unlisted(covers func(key []byte) bool) (keys []string) {
 			keys = append(keys, string(e.Key))
 		}
 		return true
+	})
+	return keys
+}
+
+// expired returns the keys whose TTL has ended by a time, in milliseconds since 1970.
+func (v *view) expired(now int64) (keys []string) {
+	v.byExpiry.Ascend(func(e *entry) bool {
+		if e.ExpireAt <= now {
+			keys = append(keys, string(e.Key))
+		}
+		return e.ExpireAt <= now
 	})
 	return keys
 }
