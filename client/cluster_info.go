@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -31,7 +32,12 @@ func (n *node) fetchClusterInfo(ctx context.Context) (clusterInfo, error) {
 		return clusterInfo{}, err
 	}
 	token, info, slots := answers[0], answers[1], answers[2]
-	plain := isPlain(slots.err)
+	isDenied := replyBeginsWith(slots.err, []string{"NOPERM"})
+	plain := isPlain(slots.err) || isDenied && n.isStandalone(ctx)
+	if isDenied && !plain {
+		return clusterInfo{}, fmt.Errorf("ask %s for the map: %w: grant +cluster, or use a plain port",
+			n.addr, slots.err)
+	}
 	if plain {
 		info.err, slots.err = nil, nil // a plain port may refuse both
 	}
@@ -40,6 +46,13 @@ func (n *node) fetchClusterInfo(ctx context.Context) (clusterInfo, error) {
 		return clusterInfo{}, fmt.Errorf("ask %s for the map: %w", n.addr, err)
 	}
 	return n.parseClusterInfo(token.value, info.value, slots.value, plain)
+}
+
+// isStandalone recognizes a plain port by HELLO, for a user who may not run CLUSTER.
+func (n *node) isStandalone(ctx context.Context) bool {
+	answers, err := n.askStatus(ctx, mapTimeout, text("HELLO"))
+	isMode := func(v Value) bool { return v.Text() == "standalone" }
+	return err == nil && slices.ContainsFunc(answers[len(answers)-1].value.Elems, isMode)
 }
 
 // sendProbe makes a round trip whose only purpose is to update the node's health.

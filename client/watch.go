@@ -7,6 +7,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyrange"
@@ -132,7 +133,9 @@ func (w *watch) run(ctx context.Context) {
 			w.yield(Event{}, failure)
 			return
 		}
-		hasEnded := ctx.Err() != nil || w.client.lifetime.Err() != nil
+		deadline, hasDeadline := ctx.Deadline()
+		isOverdue := hasDeadline && !time.Now().Before(deadline) // the socket may notice that before ctx does
+		hasEnded := isOverdue || ctx.Err() != nil || w.client.lifetime.Err() != nil
 		if w.failures == 0 && !hasEnded {
 			w.send(Event{Kind: EventInterrupted, Cause: failure})
 		}

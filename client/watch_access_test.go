@@ -49,7 +49,20 @@ func watchInGo(w watched, r watchRequest) nextLine {
 	}
 }
 
+// watchOverHTTP connects again when the node asks for that.
 func watchOverHTTP(w watched, r watchRequest) nextLine {
+	next := connectOverHTTP(w, r)
+	return func() string {
+		line := next()
+		for strings.Contains(line, "try-again") {
+			next = connectOverHTTP(w, r)
+			line = next()
+		}
+		return line
+	}
+}
+
+func connectOverHTTP(w watched, r watchRequest) nextLine {
 	keys := "prefix=" + r.prefix
 	if r.key != "" {
 		keys = "key=" + r.key
@@ -258,6 +271,42 @@ func TestWatchEndsWithItsPermission(t *testing.T) {
 			a.wantError(next, test.words)
 		}
 	})
+}
+
+func TestHTTPWatchEndsWithItsPassword(t *testing.T) {
+	w := startWatched(t)
+	w.do("ACL SETUSER app on >app ~* +@all")
+	next := watchOverHTTP(w, watchRequest{key: "k"})
+	for !strings.HasPrefix(next(), "synced") {
+	}
+	w.do("ACL SETUSER app resetpass >new", "SET k secret")
+	if got := next(); !strings.HasPrefix(got, "error: 401") {
+		t.Errorf("got %q, want 401", got)
+	}
+}
+
+// TestUserOfTheGuide has the rules that docs/guides/access.md suggests for an application.
+func TestUserOfTheGuide(t *testing.T) {
+	w := startWatched(t)
+	w.do("ACL SETUSER shop on >shop ~shop:* +@read +@write +@connection")
+	config := client.Config{Addresses: []string{w.ClusterAddr}, User: "shop", Password: "shop"}
+	_, err := client.Open(w.ctx, config)
+	if err == nil || !strings.Contains(err.Error(), "grant +cluster") {
+		t.Errorf("on a cluster port, got %v", err)
+	}
+	config.Addresses = []string{w.RedisAddr}
+	c, err := client.Open(w.ctx, config)
+	w.must(err)
+	defer c.Close()
+	for key, isAllowed := range map[string]bool{"shop:receipt": true, "other": false} {
+		var b client.Batch
+		b.Require(key, client.IfAbsent())
+		b.Set("shop:a", []byte("1"))
+		done, err := c.Transact(w.ctx, &b)
+		if done != isAllowed {
+			t.Errorf("with a condition on %s, got %v, %v", key, done, err)
+		}
+	}
 }
 
 func TestObserveAndConnectionState(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	mathrand "math/rand/v2"
 	"time"
 
 	"github.com/katakv/katakv/client"
@@ -29,6 +30,9 @@ var ErrHeld = errors.New("the lock is held")
 // retryDelays apply while a waiter's watch does not show a holder, although its attempts fail.
 var retryDelays = backoff.Exponential{First: 10 * time.Millisecond, Max: time.Second}
 
+// racePauses limit the random pause of a waiter that has lost the race for a free lock.
+var racePauses = backoff.Exponential{First: 4 * time.Millisecond, Max: 500 * time.Millisecond}
+
 // Store is a [*client.Client], or its [client.Commands] with options such as the database.
 type Store interface {
 	With(options ...client.Option) client.Commands
@@ -44,37 +48,62 @@ type Options struct {
 
 // TryAcquire takes a lock if it is free, and otherwise returns [ErrHeld].
 func TryAcquire(ctx context.Context, c Store, key string, options Options) (*Lock, error) {
-	ttl := cmp.Or(options.TTL, DefaultTTL)
-	switch {
-	case ttl < MinTTL:
-		return nil, fmt.Errorf("lock %q: a TTL of %v is too short: choose at least %v", key, ttl, MinTTL)
-	case len(options.Name) > maxNameBytes:
-		return nil, fmt.Errorf("lock %q: the name is over the limit of %d bytes: shorten it", key, maxNameBytes)
+	own, err := newClaim(ctx, c, key, options)
+	if err != nil {
+		return nil, fmt.Errorf("lock %q: %w", key, err)
 	}
-	own := claim{c: c.With(), key: key, ttl: ttl, value: Holder{ID: rand.Text(), Name: options.Name}.value()}
+	return own.try(ctx)
+}
+
+// newClaim returns a claim without a holder's id. It fails if a holder could not renew or release the lock, as without
+// permission or during an upgrade.
+func newClaim(ctx context.Context, c Store, key string, options Options) (claim, error) {
+	// A request id of the caller would stand for all of the lock's writes.
+	own := claim{c: c.With(client.RequestID("")), key: key, ttl: cmp.Or(options.TTL, DefaultTTL), name: options.Name}
+	switch {
+	case own.ttl < MinTTL:
+		return own, fmt.Errorf("a TTL of %v is too short: choose at least %v", own.ttl, MinTTL)
+	case len(own.name) > maxNameBytes:
+		return own, fmt.Errorf("the name is over the limit of %d bytes: shorten it", maxNameBytes)
+	}
+	_, err := own.c.With(client.WithoutRequestID()).DeleteIf(ctx, key, client.IfValue([]byte(rand.Text())))
+	isRefused := errors.Is(err, client.ErrNotApplied) && !mayRetry(ctx, err)
+	if isRefused {
+		return own, err
+	}
+	return own, nil
+}
+
+// try makes one attempt, under a new id.
+func (c claim) try(ctx context.Context) (*Lock, error) {
+	c.value = Holder{ID: rand.Text(), Name: c.name}.value()
 	written := time.Now()
-	change, err := own.write(ctx, client.IfAbsent())
+	change, err := c.write(ctx, client.IfAbsent())
 	token, isTaken := change.Revision, change.Applied
 	// After a slow answer, as during a failover, little or nothing of the TTL may be left.
-	if err == nil && isTaken && time.Since(written) > ttl/renewalsPerTTL {
+	if err == nil && isTaken && time.Since(written) > c.ttl/renewalsPerTTL {
 		written = time.Now()
-		change, err = own.write(ctx, client.IfValue(own.value))
+		change, err = c.write(ctx, client.IfValue(c.value))
 	}
 	switch {
 	case err == nil && change.Applied:
-		return newLock(ctx, own, token, written), nil
+		return newLock(ctx, c, token, written), nil
 	case err == nil:
 		return nil, ErrHeld
 	case isTaken || errors.Is(err, client.ErrUnknown):
-		_, _ = own.withdraw(ctx, withdrawTimeout) // otherwise the key expires
+		_, _ = c.withdraw(ctx, withdrawTimeout) // otherwise the key expires
 	}
-	return nil, fmt.Errorf("lock %q: %w", key, err)
+	return nil, fmt.Errorf("lock %q: %w", c.key, err)
 }
 
 // Acquire waits until it holds a lock. It outlasts failures of the cluster, and returns an error only if ctx ends, the
 // client is closed, or no retry can help. ctx does not limit how long the lock is held.
 func Acquire(ctx context.Context, c Store, key string, options Options) (*Lock, error) {
-	l, err := TryAcquire(ctx, c, key, options)
+	own, err := newClaim(ctx, c, key, options)
+	if err != nil {
+		return nil, fmt.Errorf("lock %q: %w", key, err)
+	}
+	l, err := own.try(ctx)
 	if !mayRetry(ctx, err) {
 		return l, err
 	}
@@ -84,7 +113,7 @@ func Acquire(ctx context.Context, c Store, key string, options Options) (*Lock, 
 	// A watch may skip a holder who comes and goes quickly. So a failed attempt is repeated after a delay, unless the
 	// watch shows the holder meanwhile: it then also shows the release.
 	var retry <-chan time.Time
-	for failures := 0; ; failures++ {
+	for failures, lostRaces := 0, 0; ; failures++ {
 		select {
 		case s := <-sightings:
 			if s.err != nil {
@@ -98,10 +127,16 @@ func Acquire(ctx context.Context, c Store, key string, options Options) (*Lock, 
 		case <-ctx.Done():
 			return nil, fmt.Errorf("lock %q: %w", key, ctx.Err())
 		}
-		l, err = TryAcquire(ctx, c, key, options)
+		l, err = own.try(ctx)
 		if !mayRetry(ctx, err) {
 			return l, err
 		}
+		// Otherwise all waiters would get each handover's events, and write after each release.
+		select {
+		case <-time.After(mathrand.N(racePauses.Delay(lostRaces))):
+		case <-ctx.Done():
+		}
+		lostRaces++
 		retry = time.After(retryDelays.Delay(failures))
 	}
 }

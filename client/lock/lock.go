@@ -40,17 +40,18 @@ type Lock struct {
 type claim struct {
 	c     client.Commands
 	key   string
+	name  string
 	value []byte
 	ttl   time.Duration
 }
 
 // write sets the key and its TTL if a condition holds.
-func (c *claim) write(ctx context.Context, condition client.Condition) (client.Change, error) {
+func (c claim) write(ctx context.Context, condition client.Condition) (client.Change, error) {
 	return c.c.With(client.ExpireIn(c.ttl)).SetIf(ctx, c.key, c.value, condition)
 }
 
 // withdraw deletes the key if it still has the claim's value. It also works after ctx has ended.
-func (c *claim) withdraw(ctx context.Context, timeout time.Duration) (deleted bool, _ error) {
+func (c claim) withdraw(ctx context.Context, timeout time.Duration) (deleted bool, _ error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
 	change, err := c.c.DeleteIf(ctx, c.key, client.IfValue(c.value))

@@ -372,3 +372,19 @@ func TestManyContenders(t *testing.T) {
 	}
 	f.awaitWatches(0)
 }
+
+func TestALockThatCouldNotBeReleasedIsNotTaken(t *testing.T) {
+	f := start(t)
+	f.do("ACL", "SETUSER", "app", "on", ">app", "~*", "+@all", "-del")
+	_, err := lock.Acquire(f.ctx, f.open("app"), key, lasting)
+	f.want("Acquire", err, client.ErrNotApplied)
+	if got := f.holder(); got.IsHeld() {
+		t.Errorf("got the holder %v", got)
+	}
+}
+
+func TestTheCallersRequestIDIsNotUsed(t *testing.T) {
+	f := start(t)
+	l := f.acquire(f.c.With(client.RequestID("id")), lasting)
+	f.want("Release", l.Release(f.ctx), nil)
+}

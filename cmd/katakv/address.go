@@ -196,14 +196,16 @@ func (a *nodeAddress) list() []string {
 	return strings.FieldsFunc(a.given, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
-// all returns the port that the command needs of every node in --addr.
-func (a *nodeAddress) all(ctx context.Context) []string {
-	given := a.list()
-	if len(given) <= 1 {
-		return []string{a.get()}
+// forClient returns the addresses for a Go client: a cluster port stays one, so that the client finds the other nodes.
+// So does the cluster on this machine, if there is no --addr. answered is false if no node is known to be there.
+func (a *nodeAddress) forClient(ctx context.Context) (addresses []string, answered bool) {
+	given, stderr := a.list(), a.cmd.ErrOrStderr()
+	resolver := discovery.Resolver{Accept: []discovery.Port{discovery.Plain, discovery.Cluster}}
+	if len(given) == 0 {
+		given, stderr, resolver.Accept = []string{a.get()}, io.Discard, []discovery.Port{discovery.Cluster}
 	}
-	addresses, _ := resolveAddresses(ctx, a.cmd.ErrOrStderr(), a.resolver, given)
-	return addresses
+	addresses, answered = resolveAddresses(ctx, stderr, resolver, given)
+	return addresses, answered || len(given) > 1
 }
 
 // choose picks one of several addresses in --addr: the first at which a node responds with its ports. Failing that, it

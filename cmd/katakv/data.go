@@ -85,17 +85,25 @@ func (f *dataFlags) connect(ctx context.Context) (*client.Conn, error) {
 
 // openClient returns a client for a command that outlasts failures of nodes. The caller closes it.
 func (f *dataFlags) openClient(ctx context.Context) (*client.Client, error) {
-	conn, err := f.connect(ctx) // it explains a wrong address or database at once
-	if err != nil {
-		return nil, err
+	addresses, answered := f.addr.forClient(ctx)
+	if !answered {
+		conn, err := f.connect(ctx) // it explains a wrong address at once
+		if err != nil {
+			return nil, err
+		}
+		_ = conn.Close()
 	}
-	_ = conn.Close()
-	settings := targetConfig(ctx, f.addr.all(ctx))
+	settings := targetConfig(ctx, addresses)
 	settings.CallTimeout = min(f.timeout, client.MaxCallTimeout)
 	if f.database != 0 {
 		settings.Options = []client.Option{client.Database(f.database)}
 	}
-	return client.Open(ctx, *settings)
+	c, err := client.Open(ctx, *settings)
+	if errors.Is(err, &katakv.Error{Code: katakv.CodeNoPermission}) { // a plain port needs none for CLUSTER
+		settings.Addresses = []string{f.addr.get()}
+		return client.Open(ctx, *settings)
+	}
+	return c, err
 }
 
 // send sends one command over conn, and shows its request trace (journey) if the flags ask for that. It does not follow

@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/katakv/katakv/client/lock"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/system"
 )
 
 // lockedStopDelay is how long a command may take to end after SIGTERM, before it is killed.
@@ -31,10 +33,12 @@ func newLockCommand() *cobra.Command {
 		Use:   "lock KEY [-- COMMAND [ARG...]]",
 		Short: "Hold a lock while a command runs",
 		Long: `Wait for a lock, run a command while renewing it, and release it. The command gets the fencing token in
-$KATA_LOCK_TOKEN, as a number, and its exit code becomes that of katakv. If the lock is lost, the command gets SIGTERM.
+$KATA_LOCK_TOKEN, as a number, and its exit code becomes that of katakv. If the lock is lost or katakv is stopped, the
+command gets SIGTERM, and SIGKILL after 5 s. So do its children, unless the standard input is a terminal.
 
 Without a command, print the token and hold the lock until interrupted. For an election, give each candidate a --name,
-and follow the leader with 'katakv watch KEY'. To outlast the failure of a node, list several in --addr.`,
+and follow the leader with 'katakv watch KEY'. To outlast the failure of a node, give --addr a cluster port, or
+several plain ports.`,
 		Example: `  katakv lock locks/report -- ./build-report
   katakv lock leader --name worker-1`,
 		Args: cobra.MinimumNArgs(1),
@@ -92,19 +96,59 @@ func (f *lockFlags) hold(ctx context.Context, cmd *cobra.Command, l *lock.Lock) 
 
 // runLocked runs a command until it or ctx ends.
 func runLocked(ctx context.Context, cmd *cobra.Command, args []string, l *lock.Lock) error {
-	child := exec.CommandContext(ctx, args[0], args[1:]...)
+	child := exec.Command(args[0], args[1:]...)
 	child.Stdin, child.Stdout, child.Stderr = cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr()
 	child.Env = append(os.Environ(), fmt.Sprintf("KATA_LOCK_TOKEN=%d", uint64(l.Token())))
-	child.Cancel = func() error { return child.Process.Signal(syscall.SIGTERM) }
 	child.WaitDelay = lockedStopDelay
-	err := child.Run()
-	// Run returns the error of ctx even if the command has handled SIGTERM and succeeded.
+	processes, release, err := startLocked(child)
+	if err != nil {
+		return err
+	}
+	defer release()
+	stopped := make(chan struct{})
+	keepRunning := context.AfterFunc(ctx, func() {
+		defer close(stopped)
+		stopProcesses(processes)
+	})
+	err = child.Wait()
+	if !keepRunning() { // the command's own children may still be working
+		<-stopped
+	}
 	switch state := child.ProcessState; {
-	case state == nil, !state.Exited():
+	case !state.Exited():
 		return err
 	case state.Success():
 		return nil
 	default:
 		return exitStatus(state.ExitCode())
+	}
+}
+
+// startLocked starts a command, and returns the argument of kill(2) for it and its children. A command that may read
+// from the terminal must stay in this process group, and so gets signals alone. Call release after it has ended.
+func startLocked(child *exec.Cmd) (processes int, release func(), err error) {
+	if isTerminal(child.Stdin) {
+		err = child.Start()
+		if err != nil {
+			return 0, nil, err
+		}
+		return child.Process.Pid, func() {}, nil
+	}
+	release, err = system.StartChild(child)
+	if err != nil {
+		return 0, nil, err
+	}
+	return -cmp.Or(child.SysProcAttr.Pgid, child.Process.Pid), release, nil
+}
+
+// stopProcesses asks processes to end, and kills those that are left after lockedStopDelay.
+func stopProcesses(processes int) {
+	const pollInterval = 10 * time.Millisecond
+	_ = syscall.Kill(processes, syscall.SIGTERM) // they may have ended
+	ctx, cancel := context.WithTimeout(context.Background(), lockedStopDelay)
+	defer cancel()
+	haveEnded := clock.Poll(ctx, pollInterval, func() bool { return syscall.Kill(processes, 0) != nil })
+	if !haveEnded {
+		_ = syscall.Kill(processes, syscall.SIGKILL)
 	}
 }

@@ -25,8 +25,8 @@ func newWatchCommand() *cobra.Command {
 		Long: `Print the present records of a key or range, the line "synced", and then each change, until interrupted.
 A line has "set" or "deleted", the key and the value, divided by tabs. With --json, it is an object as in an HTTP watch.
 
-A key that changes quickly may skip versions. After a failure, the watch continues with what has changed meanwhile,
-at any node that --addr lists.`,
+A key that changes quickly may skip versions. After a failure, the watch continues with what has changed meanwhile.
+To outlast the failure of a node, give --addr a cluster port, or several plain ports.`,
 		Example: `  katakv watch config/log-level
   katakv watch --prefix config/ --json`,
 		Args: cobra.MaximumNArgs(1),

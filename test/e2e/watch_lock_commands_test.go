@@ -140,6 +140,12 @@ func TestLockCommand(t *testing.T) {
 	waiter.wantExit(syscall.SIGTERM, 0, "")
 	harness.WantGet(t, addr, "job", "")
 
+	// The lock is free only once the command's children have ended.
+	const child = "trap 'holder=$(\"$0\" get job --addr \"$1\"); echo \"held by ${holder#* }\" >&2; exit 0' TERM" + thenBlock
+	parent := startForeground(t, lock("--name", "parent", "--", "sh", "-c", `sh -c "$0" "$@"; true`, child, harness.Executable, addr)...)
+	parent.token()
+	parent.wantExit(syscall.SIGTERM, 1, "held by parent")
+
 	// A holder that is paused beyond its TTL loses the lock, and ends its command once it continues.
 	paused := startForeground(t, lock("--ttl", "2s", "--", "sh", "-c", "trap 'echo stopped >&2; exit 0' TERM"+thenBlock)...)
 	third := paused.token()

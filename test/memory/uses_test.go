@@ -1,11 +1,14 @@
 package memory
 
 import (
+	"fmt"
+	"math"
 	"os/exec"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/katakv/katakv/internal/testbed/require"
 	"github.com/katakv/katakv/test/harness"
 )
 
@@ -49,6 +52,29 @@ func TestUses(t *testing.T) {
 			}
 			c.crash(t)
 		})
+	}
+}
+
+// TestWatchers sends large values that keep changing to thousands of watchers.
+func TestWatchers(t *testing.T) {
+	const watchers, pages = 4000, 3
+	results := start(t, 1, 256).runUntil(t,
+		func(results []*result) {
+			require.Eventually(t, harness.Patience, func() error {
+				if results[0].replies.Load() < watchers*pages {
+					return fmt.Errorf("got %v", results[0])
+				}
+				return nil
+			})
+		},
+		load{script: "KATA OBSERVE watched: PACKED", connections: watchers, rounds: pages},
+		load{script: "GET /v1/watch/keys?prefix=watched:", connections: 1000},
+		load{script: "SET watched:# VALUE", connections: 2, keys: 2, rounds: math.MaxInt, valueBytes: 100_000},
+	)
+	for _, r := range results {
+		if r.errors.Load()+r.closed.Load() > 0 {
+			t.Errorf("got %v", r)
+		}
 	}
 }
 

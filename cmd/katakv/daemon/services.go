@@ -22,6 +22,7 @@ func newServices(n *node.Node, memory *config.Memory) services {
 		pauses: dispatch.NewPauses(),
 		watches: watching.NewHub(watching.Config{
 			Topology: n.Topology, Ask: n.Ask, Reports: n.Invalidations, Memory: n.Memory,
+			MemoryBytes: int(memory.SearchBytes),
 		}),
 	}
 }

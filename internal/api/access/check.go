@@ -91,7 +91,7 @@ func (u *User) CheckOperation(op *command.Operation) Decision {
 }
 
 // CheckTransaction decides whether the user's ACL rules allow all commands of a transaction, and returns the first
-// denial. Each watched key is checked as if the user had sent WATCH for it, or GET if its value is compared.
+// denial. A watched key needs the permission to GET it. Unless its value is compared, that to WATCH it will do.
 func (u *User) CheckTransaction(t *txn.Transaction) Decision {
 	if u.fullAccess {
 		return Decision{}
@@ -102,11 +102,10 @@ func (u *User) CheckTransaction(t *txn.Transaction) Decision {
 		}
 	}
 	for _, w := range t.Watched {
-		spec := watch
-		if w.Predicate.ReadsValue() {
-			spec = get
-		}
-		if v := u.check(spec, [][]byte{nil, w.Key}); v.Reason != Allowed {
+		args := [][]byte{nil, w.Key}
+		v := u.check(get, args)
+		mayWatch := v.Reason != Allowed && !w.Predicate.ReadsValue() && u.check(watch, args).Reason == Allowed
+		if v.Reason != Allowed && !mayWatch {
 			return v
 		}
 	}

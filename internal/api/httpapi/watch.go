@@ -17,7 +17,10 @@ const watchPath = "/v1/watch/keys"
 // watchBytes is what a waiting watch takes beyond a blocked command.
 const watchBytes = 4 << 10
 
-var errTooManyWatches = katakv.Exhaustedf("this node has no memory for more watchers: retry on another node")
+var (
+	errTooManyWatches = katakv.Exhaustedf("this node has no memory for more watchers: retry on another node")
+	errUserChanged    = katakv.Errorf(katakv.CodeTryAgain, "the user was changed: connect again")
+)
 
 // watch answers GET /v1/watch/keys with server-sent events, until the client disconnects or an error ends the watch.
 func (x *exchange) watch() *Problem {
@@ -77,8 +80,13 @@ func (x *exchange) watchQuery() (watching.Query, *katakv.Error) {
 	return query, nil
 }
 
+// currentUser fails after any change of the user, which may have revoked the credentials of the request.
 func (x *exchange) currentUser() (*access.User, *katakv.Error) {
+	authenticated := x.user
 	err := x.refreshUser()
+	if err == nil && x.user != authenticated {
+		err = errUserChanged
+	}
 	return x.user, err
 }
 

@@ -54,6 +54,7 @@ func newCluster(t *testing.T, memoryBytes int) *cluster {
 	}
 	c.hub = watching.NewHub(watching.Config{
 		Topology: func() *router.Topology { return c.topology }, Ask: c.ask, Reports: c, Memory: c.memory,
+		MemoryBytes: memoryBytes,
 	})
 	t.Cleanup(c.hub.Stop)
 	return c

@@ -16,7 +16,8 @@ import (
 const (
 	// topicBytes is the memory of an empty topic.
 	topicBytes = 2 << 10
-	// Topics together get 1/memoryShare of the node's memory for requests. They hold it for as long as clients like.
+	// Topics together get 1/memoryShare of the node's memory, and of what its connections leave. They hold it for as
+	// long as clients like.
 	memoryShare = 4
 )
 
@@ -38,6 +39,8 @@ type Config struct {
 	Ask     func(context.Context, ...command.Operation) []router.Call
 	Reports Reports
 	Memory  *account.Account
+	// MemoryBytes is the node's setting memory.
+	MemoryBytes int
 }
 
 // Hub has the watches of one node.
@@ -46,8 +49,8 @@ type Hub struct {
 	group *group.Group
 	ctx   context.Context
 	stop  context.CancelCauseFunc
-	// listings has a token for each topic that is being listed.
-	listings chan struct{}
+	// These have a token for each page that is being listed.
+	narrowListings, wideListings chan struct{}
 
 	mu struct {
 		sync.Mutex
@@ -64,7 +67,8 @@ type Hub struct {
 
 // NewHub returns a hub, which costs nothing while it has no watchers. The caller must stop it.
 func NewHub(cfg Config) *Hub {
-	h := &Hub{cfg: cfg, group: group.New(), listings: make(chan struct{}, maxListings)}
+	h := &Hub{cfg: cfg, group: group.New()}
+	h.narrowListings, h.wideListings = make(chan struct{}, maxNarrowListings), make(chan struct{}, maxWideListings)
 	h.ctx, h.stop = context.WithCancelCause(context.Background())
 	h.mu.topics, h.mu.index, h.mu.memory = map[topicID]*topic{}, newIndex(), cfg.Memory.NewTurn()
 	return h
@@ -140,6 +144,7 @@ func (h *Hub) chargeLocked(t *topic, grownBytes int) {
 	t.chargedBytes += grownBytes
 	h.mu.heldBytes += grownBytes
 	limit := h.cfg.Memory.Attainable()/memoryShare + h.mu.heldBytes/memoryShare // the sum could overflow
+	limit = min(limit, h.cfg.MemoryBytes/memoryShare)
 	isWithinLimit := grownBytes <= 0 || h.mu.heldBytes <= limit
 	if isWithinLimit && h.mu.memory.Hold(h.mu.heldBytes) {
 		return

@@ -1,6 +1,7 @@
 package watching
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/katakv/katakv"
@@ -9,10 +10,12 @@ import (
 	"github.com/katakv/katakv/internal/base/keyrange"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
-// maxListings limits the topics that are listed at a time, since a new leader may make thousands of them stale.
-const maxListings = 32
+// These limit the pages that are listed at a time, since a new leader may make thousands of topics stale. A wide
+// listing visits many slots or a whole database, and competes with the writes of its shards.
+const maxNarrowListings, maxWideListings = 32, 2
 
 // everyone reads for the topics, which users with different permissions share.
 var everyone = access.Default()
@@ -65,15 +68,9 @@ func (h *Hub) refresh(t *topic, slots slot.Range) *katakv.Error {
 	if t.bounds.IsOneKey() {
 		return h.readAgain(t, []string{string(t.bounds.From)})
 	}
-	err := await(t, h.runningBatches(slots))
+	err := cmp.Or(await(t, h.runningBatches(slots)), h.probe(t, slots))
 	if err != nil {
 		return err
-	}
-	select {
-	case h.listings <- struct{}{}:
-		defer func() { <-h.listings }()
-	case <-t.ctx.Done():
-		return t.err()
 	}
 	t.withView(func(v *view) { v.listing++ })
 	err = h.compare(t, slots)
@@ -102,7 +99,7 @@ func (h *Hub) compare(t *topic, slots slot.Range) *katakv.Error {
 	}
 	defer l.Close()
 	for !l.Done() {
-		page, err := l.Next(everyone)
+		page, err := h.nextPage(t, l)
 		if err != nil {
 			return err
 		}
@@ -115,4 +112,39 @@ func (h *Hub) compare(t *topic, slots slot.Range) *katakv.Error {
 		}
 	}
 	return nil
+}
+
+// probe returns an error if a shard with some of the slots is unavailable. Otherwise each stale topic would find that
+// out in its turn to list, one timeout after the other.
+func (h *Hub) probe(t *topic, slots slot.Range) *katakv.Error {
+	var calls []router.Call
+	for first := int(slots.First); first <= int(slots.Last); {
+		scan := internode.ScanOfKey(t.query.Database, nil)
+		scan.Slots, scan.ValuesBelow = slot.Range{First: katakv.Slot(first), Last: katakv.Slot(first)}, 0
+		calls = append(calls, router.Call{Operation: scan.Operation(t.query.Database)})
+		shard, _ := h.cfg.Topology().ShardAt(scan.Slots.First)
+		first = int(shard.Slots.Last) + 1
+	}
+	h.execute(t.ctx, calls)
+	for i := range calls {
+		if calls[i].Reply.Err != nil {
+			return calls[i].Reply.Err
+		}
+	}
+	return nil
+}
+
+// nextPage waits for a turn to list, and reads one page.
+func (h *Hub) nextPage(t *topic, l *listing.Listing) ([]keyrange.Record, *katakv.Error) {
+	turns := h.narrowListings
+	if t.slots.Len() > 1 || t.query.Database != 0 {
+		turns = h.wideListings
+	}
+	select {
+	case turns <- struct{}{}:
+		defer func() { <-turns }()
+		return l.Next(everyone)
+	case <-t.ctx.Done():
+		return nil, t.err()
+	}
 }

@@ -162,10 +162,10 @@ type Page struct {
 // IsEmpty reports whether the page says nothing.
 func (p *Page) IsEmpty() bool { return !p.Reset && !p.Synced && len(p.Records) == 0 }
 
-// Bytes returns the size of the keys and values.
+// Bytes returns about the memory that the page keeps alive.
 func (p *Page) Bytes() (total int) {
 	for i := range p.Records {
-		total += len(p.Records[i].Key) + len(p.Records[i].Value)
+		total += entryBytes + len(p.Records[i].Key) + len(p.Records[i].Value)
 	}
 	return total
 }

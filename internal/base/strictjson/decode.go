@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
@@ -12,8 +13,8 @@ import (
 	"strings"
 )
 
-// Decode decodes one JSON value that a user wrote. It rejects unknown fields and any data after the value, so that a
-// typo is reported instead of being ignored.
+// Decode decodes one JSON value that a user wrote. It rejects unknown and repeated fields, and any data after the
+// value, so that a typo is reported instead of being ignored.
 func Decode(data []byte, into any) error {
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.DisallowUnknownFields()
@@ -22,6 +23,9 @@ func Decode(data []byte, into any) error {
 	}
 	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
 		return errors.New("unexpected data after the JSON value")
+	}
+	if !jsontext.Value(data).IsValid(jsontext.AllowInvalidUTF8(true)) { // the decoder has accepted all else
+		return errors.New("an object has a field twice")
 	}
 	return nil
 }

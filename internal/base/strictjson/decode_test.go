@@ -32,6 +32,7 @@ func TestDecode(t *testing.T) {
 		`{"do":`:                           "it is truncated",
 		`{} {}`:                            "unexpected data after the JSON value",
 		`{"do":[x]}`:                       "invalid character 'x' looking for beginning of value (byte 8)",
+		`{"do":[],"do":[]}`:                "an object has a field twice",
 		`{"did":[]}`:                       `unknown field "did"`,
 		`[]`:                               "found an array, expected an object (byte 1)",
 		`7`:                                "found a number, expected an object (byte 1)",

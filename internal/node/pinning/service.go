@@ -29,9 +29,7 @@ const (
 	maxReads = 8
 )
 
-var (
-	errUnsteady = katakv.Errorf(katakv.CodeTryAgain, "the shards did not pause long enough for a snapshot: retry")
-)
+var errUnsteady = katakv.Errorf(katakv.CodeTryAgain, "the shards did not pause long enough for a snapshot: retry")
 
 // Config connects a Service to its node.
 type Config struct {

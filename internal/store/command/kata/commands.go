@@ -12,17 +12,18 @@ var _ = Commands.Add(command.ContainerSpec("kata", command.SpecLoading|command.S
 // kataSubcommands returns the rows for the subcommands of KATA that the server answers without a shard. Those that
 // shards execute are added next to their code.
 func kataSubcommands() []*command.Spec {
+	ofConnection := command.Spec{ACL: "@fast @connection"}
 	return []*command.Spec{
 		command.ServerSpec("consistency", -2,
 			command.SpecLoading|command.SpecStale|command.SpecFast,
 			"[STRONG | SESSION | BOUNDED age | EVENTUAL | DEFAULT] [REPLICA]", sinceRedis, "O(1)",
-			"Sets or returns the connection's consistency level for reads"),
+			"Sets or returns the connection's consistency level for reads").With(ofConnection),
 		command.ServerSpec("session", -2, command.SpecStale|command.SpecFast, "[token]",
 			sinceRedis, "O(N) for N shards used",
-			"Returns the connection's session token, or merges another one into it"),
+			"Returns the connection's session token, or merges another one into it").With(ofConnection),
 		command.ServerSpec("last", 2, command.SpecLoading|command.SpecStale|command.SpecFast, "",
 			sinceRedis, "O(N) for N shards",
-			"Returns, for each shard of the last reply, its index, node, level and age"),
+			"Returns, for each shard of the last reply, its index, node, level and age").With(ofConnection),
 		{
 			Name: "watch", Arity: 4, Flags: command.SpecFast | command.SpecNotQueued,
 			FirstKey: 2, LastKey: 2, Step: 1, Syntax: "key <revision | ABSENT>", Since: sinceRedis, Complexity: "O(1)",
