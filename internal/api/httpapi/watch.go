@@ -47,14 +47,13 @@ func (x *exchange) watch() *Problem {
 	x.w.Header().Set("X-Accel-Buffering", "no") // proxies must not hold events back
 	_, _ = connectionWriter{x}.Write([]byte("retry: 1000\n\n"))
 	for err == nil {
-		connected, failure := x.sendPage(&page)
+		connected := x.sendPage(&page, watcher.PageBytes())
 		if !connected {
 			return nil
 		}
-		err = failure
-		if err == nil {
-			page, err = watcher.Next(x.r.Context(), x.currentUser)
-		}
+		page = watching.Page{}
+		watcher.Release()
+		page, err = watcher.Next(x.r.Context(), x.currentUser)
 	}
 	NoteRefusal(x.w, err)
 	_, _ = fmt.Fprintf(connectionWriter{x}, `data: {"event":"error","error":%s}`+"\n\n", encode(problemOf(err)))
@@ -90,18 +89,11 @@ func (x *exchange) currentUser() (*access.User, *katakv.Error) {
 	return x.user, err
 }
 
-// sendPage sends the events of a page, or a comment if it is empty.
-func (x *exchange) sendPage(page *watching.Page) (connected bool, _ *katakv.Error) {
-	held := x.api.newShare()
-	defer held.release()
-	// The values are shared, but a slow client keeps them alive after they have changed.
-	if !held.holdReply(x.r.Context(), page.Bytes()) {
-		return true, errNoMemory
-	}
-	out := x.newWriter(&held)
+// sendPage sends the events of a page with some reserved memory, or a comment if it is empty.
+func (x *exchange) sendPage(page *watching.Page, reservedBytes int) (connected bool) {
+	out := bufio.NewWriterSize(connectionWriter{x}, bufferBytes(reservedBytes))
 	writeEvents(out, page)
-	*page = watching.Page{}
-	return x.r.Context().Err() == nil && out.Flush() == nil && http.NewResponseController(x.w).Flush() == nil, nil
+	return x.r.Context().Err() == nil && out.Flush() == nil && http.NewResponseController(x.w).Flush() == nil
 }
 
 // writeEvents writes a page as events. Errors stay in out.

@@ -4,13 +4,10 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/watching"
-	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
-
-var errNoMemoryForPage = katakv.Exhaustedf("this node is busy with large values: retry on another node")
 
 // kataObserve answers KATA OBSERVE with the next page of the connection's watch. It begins a new watch if the
 // connection has none, or one of other keys. An error ends the watch.
@@ -23,20 +20,13 @@ func (r *request) kataObserve() {
 	if err == nil {
 		page, err = r.awaitPage()
 	}
-	memory := r.output.replies.budget.Reserve()
-	defer memory.Release()
-	// Thousands of watchers may get the same large value at once, and each reply is a copy.
-	size := min(max(page.Bytes()-account.FreeBytes, 0), memory.Limit())
-	if err == nil && memory.Resize(r.server.ctx, size, r.output.replies.patience) != nil {
-		err = errNoMemoryForPage
-	}
 	if r.Failed(err) {
 		r.endWatch()
 		return
 	}
+	defer r.watcher.Release()
 	flags := []command.Reply{command.FlagReply(page.Reset), command.FlagReply(page.Synced)}
 	call := router.Call{Reply: recordsReply(flags, page.Records, o.Packed)}
-	memory.Release()
 	r.output.replies.hold(&call.Reply)
 	r.respond(&call, envelope{})
 }

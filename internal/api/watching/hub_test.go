@@ -43,6 +43,7 @@ func prefix(text string) keyrange.Range { return keyrange.Range{Prefix: []byte(t
 func (c *client) next(t *testing.T) (watching.Page, *katakv.Error) {
 	t.Helper()
 	page, err := c.Next(t.Context(), func() (*access.User, *katakv.Error) { return access.Default(), nil })
+	c.Release()
 	if page.Reset {
 		c.copied = map[string]keyrange.Record{}
 	}

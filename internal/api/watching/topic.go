@@ -107,18 +107,24 @@ func (t *topic) slowestLocked() sequence {
 	return slowest
 }
 
-// next returns the page at a cursor. If there is none, it returns a channel that is closed at the next change.
-func (t *topic) next(c *cursor) (Page, <-chan struct{}) {
+// next returns the page at a cursor, and moves past it if admit accepts its size. Otherwise the page is empty.
+// At the end of the view, next returns a channel that is closed at the next change.
+func (t *topic) next(c *cursor, admit func(bytes int) bool) (Page, <-chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !c.isAtEnd(&t.mu.view) {
-		t.mu.cursors[c] = struct{}{}
-		return c.next(&t.mu.view), nil
+	if c.isAtEnd(&t.mu.view) {
+		if t.mu.changed == nil {
+			t.mu.changed = make(chan struct{})
+		}
+		return Page{}, t.mu.changed
 	}
-	if t.mu.changed == nil {
-		t.mu.changed = make(chan struct{})
+	moved := *c
+	page := moved.next(&t.mu.view)
+	if !admit(page.bytes()) {
+		return Page{}, nil
 	}
-	return Page{}, t.mu.changed
+	*c, t.mu.cursors[c] = moved, struct{}{}
+	return page, nil
 }
 
 // forget ends the use of a cursor.

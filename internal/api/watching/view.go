@@ -162,8 +162,8 @@ type Page struct {
 // IsEmpty reports whether the page says nothing.
 func (p *Page) IsEmpty() bool { return !p.Reset && !p.Synced && len(p.Records) == 0 }
 
-// Bytes returns about the memory that the page keeps alive.
-func (p *Page) Bytes() (total int) {
+// bytes returns about the memory that the page keeps alive.
+func (p *Page) bytes() (total int) {
 	for i := range p.Records {
 		total += entryBytes + len(p.Records[i].Key) + len(p.Records[i].Value)
 	}

@@ -26,7 +26,7 @@ func newFollower() *follower { return &follower{highest: map[string]katakv.Revis
 // step applies one page, and reports whether there was one.
 func (f *follower) step(t *testing.T, from *topic) bool {
 	t.Helper()
-	page, changed := from.next(&f.cursor)
+	page, changed := from.next(&f.cursor, admitAll)
 	if page.Reset {
 		f.copied = map[string]katakv.Revision{}
 		f.resets++
@@ -50,6 +50,8 @@ func (f *follower) catchUp(t *testing.T, from *topic) {
 	for f.step(t, from) {
 	}
 }
+
+func admitAll(int) bool { return true }
 
 func store(to *topic, key string, revision int) {
 	to.store([]keyrange.Record{{Key: []byte(key), Revision: katakv.Revision(revision)}})
@@ -92,7 +94,7 @@ func TestPresentRecordsAreInOrder(t *testing.T) {
 	var keys []string
 	var c cursor
 	for page := (Page{}); !page.Synced; {
-		page, _ = watched.next(&c)
+		page, _ = watched.next(&c, admitAll)
 		for _, r := range page.Records {
 			keys = append(keys, string(r.Key))
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyrange"
@@ -22,7 +23,12 @@ type Watcher struct {
 	cursor *cursor
 	// permissions is the [access.User.Changed] by which the pages so far were filtered.
 	permissions katakv.Epoch
+	// memory holds the latest page.
+	memory account.Reservation
 }
+
+// pageCopies is how often a page is in memory: its records, which may have left the topic, and its encoded form.
+const pageCopies = 2
 
 // Watch begins a watch, whose first records reflect every write that was acknowledged before. It does not block, and
 // keeps the slices of the query. The node must have a cluster map. A nil hub refuses all watches.
@@ -41,7 +47,7 @@ func (h *Hub) Watch(q Query, user *access.User) (*Watcher, *katakv.Error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &Watcher{hub: h, cursor: new(cursor), permissions: user.Changed()}
+	w := &Watcher{hub: h, cursor: new(cursor), permissions: user.Changed(), memory: h.cfg.Memory.Replies.Reserve()}
 	w.topic, w.refreshed = h.join(q)
 	return w, nil
 }
@@ -63,7 +69,7 @@ func checkAccess(keys keyrange.Bounds, user *access.User) *katakv.Error {
 func (w *Watcher) Watches(q Query) bool { return q.id() == w.topic.query.id() }
 
 // Next waits for the next page. It returns an empty one after [keyrange.WatchHeartbeat], or when ctx ends. An error
-// ends the watch.
+// ends the watch. The memory of the page is reserved until [Watcher.Release].
 //
 // currentUser is called after each wait. Pages leave out what that user may not read, and a change of the user begins
 // the watch anew.
@@ -71,11 +77,12 @@ func (w *Watcher) Next(ctx context.Context, currentUser func() (*access.User, *k
 	heartbeat := clock.NewTimer(keyrange.WatchHeartbeat)
 	defer heartbeat.Stop()
 	for {
-		page, wake, err := w.poll(currentUser)
+		page, wake, err := w.poll(ctx, currentUser)
 		switch {
 		case err != nil, !page.IsEmpty():
 			return page, err
-		case wake == nil: // the user may read nothing of this page
+		case wake == nil && ctx.Err() == nil: // the user may read nothing of this page
+			w.Release()
 			continue
 		}
 		select {
@@ -91,13 +98,18 @@ func (w *Watcher) Next(ctx context.Context, currentUser func() (*access.User, *k
 }
 
 // poll returns the next page, or else a channel to wait for.
-func (w *Watcher) poll(currentUser func() (*access.User, *katakv.Error)) (Page, <-chan struct{}, *katakv.Error) {
+func (w *Watcher) poll(
+	ctx context.Context, currentUser func() (*access.User, *katakv.Error),
+) (Page, <-chan struct{}, *katakv.Error) {
 	err := w.topic.err()
 	if err != nil || w.refreshed != nil {
 		return Page{}, w.refreshed, err
 	}
+	page, changed, err := w.take(ctx)
+	if err != nil {
+		return Page{}, nil, err
+	}
 	// The user is loaded after the page, so that no write from after a revocation gets through.
-	page, changed := w.topic.next(w.cursor)
 	user, err := currentUser()
 	if err == nil {
 		err = checkAccess(w.topic.bounds, user)
@@ -114,6 +126,39 @@ func (w *Watcher) poll(currentUser func() (*access.User, *katakv.Error)) (Page, 
 	return page, changed, nil
 }
 
+// take is [topic.next] with the memory for the page. It holds no page while it waits for that, because thousands of
+// watchers would each keep another version of a value alive.
+func (w *Watcher) take(ctx context.Context) (Page, <-chan struct{}, *katakv.Error) {
+	charge := func(bytes int) int { return min(max(pageCopies*bytes-account.FreeBytes, 0), w.memory.Limit()) }
+	wanted, isReserved := 0, true
+	page, changed := w.topic.next(w.cursor, func(bytes int) bool {
+		wanted = charge(bytes)
+		isReserved = w.memory.TryResize(wanted)
+		return isReserved
+	})
+	if isReserved {
+		return page, changed, nil
+	}
+	err := w.memory.Resize(ctx, wanted, memoryPatience)
+	switch {
+	case ctx.Err() != nil:
+		return Page{}, nil, nil
+	case err != nil:
+		return Page{}, nil, errNoMemory
+	}
+	page, changed = w.topic.next(w.cursor, func(bytes int) bool {
+		w.memory.Force(charge(bytes)) // it may have grown
+		return true
+	})
+	return page, changed, nil
+}
+
+// Release returns the memory of the latest page.
+func (w *Watcher) Release() { w.memory.Release() }
+
+// PageBytes returns that memory.
+func (w *Watcher) PageBytes() int { return w.memory.Bytes() }
+
 // readable removes the keys and documents that a user may not read.
 func readable(records []keyrange.Record, user *access.User) []keyrange.Record {
 	records = slices.DeleteFunc(records, func(r keyrange.Record) bool { return !user.MayRead(r.Key) })
@@ -129,6 +174,7 @@ func readable(records []keyrange.Record, user *access.User) []keyrange.Record {
 // Close ends the watch. It does nothing if w is nil.
 func (w *Watcher) Close() {
 	if w != nil {
+		w.Release()
 		w.topic.forget(w.cursor)
 		w.hub.leave(w.topic)
 	}
