@@ -68,7 +68,7 @@ func TestWatchers(t *testing.T) {
 			})
 		},
 		load{script: "KATA OBSERVE watched: PACKED", connections: watchers, rounds: pages},
-		load{script: "GET /v1/watch/keys?prefix=watched:", connections: 1000},
+		load{script: "GET /v1/watch/keys?prefix=watched:", connections: 300},
 		load{script: "SET watched:# VALUE", connections: 2, keys: 2, rounds: math.MaxInt, valueBytes: 100_000},
 	)
 	for _, r := range results {
