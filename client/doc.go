@@ -91,6 +91,11 @@
 // values. A failed command rolls all back. Any keys of one [Database] may be combined.
 // [Commands.Keys] lists the keys of a database, and [Commands.Count] counts them.
 //
+// # Ranges, watches and locks
+//
+// [Commands.Range] lists keys in order. [Commands.Watch] returns the present records of a range and then their changes,
+// through failures of nodes. Package [github.com/katakv/katakv/client/lock] has locks and elections.
+//
 // # How fresh a read is
 //
 // By default reads reflect every write acknowledged before. If older values will do, say so in an option, for some
@@ -147,6 +152,8 @@
 //	sharing.run       calls under load        replies of many calls  when no call waits
 //	Client.monitor    Open                    nothing                with Close
 //	probe, refresh    the monitor, or a call  the node's replies     at their timeout, or with Close
+//
+// A watch runs on the goroutine of its loop.
 //
 // Locks: Client.mu is taken before node.mu; health.mu, Session.mu, requestIDs.mu and lockedRand.mu are never held with
 // another lock.
