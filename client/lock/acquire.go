@@ -113,6 +113,7 @@ func Acquire(ctx context.Context, c Store, key string, options Options) (*Lock, 
 	// A watch may skip a holder who comes and goes quickly. So a failed attempt is repeated after a delay, unless the
 	// watch shows the holder meanwhile: it then also shows the release.
 	var retry <-chan time.Time
+	random := mathrand.New(mathrand.NewPCG(uint64(time.Now().UnixNano()), 0))
 	for failures, lostRaces := 0, 0; ; failures++ {
 		select {
 		case s := <-sightings:
@@ -133,7 +134,7 @@ func Acquire(ctx context.Context, c Store, key string, options Options) (*Lock, 
 		}
 		// Otherwise all waiters would get each handover's events, and write after each release.
 		select {
-		case <-time.After(mathrand.N(racePauses.Delay(lostRaces))):
+		case <-time.After(time.Duration(random.Int64N(int64(racePauses.Delay(lostRaces))))):
 		case <-ctx.Done():
 		}
 		lostRaces++

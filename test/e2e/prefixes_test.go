@@ -97,8 +97,9 @@ func (r prefixRun) exceedsID(c *prefixCase, reply string) bool {
 
 // applies reports whether the run sends a case.
 func (r prefixRun) applies(c *prefixCase) bool {
-	if c.FullName() == "kata|range" && (r.chain == "in" || r.chain == "with") {
-		return false // the server accepts these two, which TestRangesInGo sends
+	isWatchInDatabase := c.FullName() == "kata|observe" && r.chain == "in"
+	if isWatchInDatabase || c.FullName() == "kata|range" && (r.chain == "in" || r.chain == "with") {
+		return false // the server accepts these, which the tests of ranges and watches in Go send
 	}
 	if r.mode != beforeExec && (r.chain != "" || c.Group == command.GroupSearch) {
 		return true
