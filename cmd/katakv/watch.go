@@ -86,24 +86,39 @@ func (f *watchFlags) watched(cmd *cobra.Command, args []string) (client.Range, e
 }
 
 func (f *watchFlags) print(w io.Writer, event *client.Event) error {
-	object, line := map[string]any{}, "\n"
-	switch event.Kind {
-	case client.EventSet:
-		record := listedRecord(&event.Entry)
-		object, line = listedObject(&record), "\t"+listedLine(&record, !f.keysOnly)
-	case client.EventDeleted:
-		jsonBytes(object, "key", []byte(event.Key))
-		line = "\t" + quoted([]byte(event.Key)) + "\n"
-	default:
-	}
 	if !f.asJSON {
-		_, err := io.WriteString(w, event.Kind.String()+line)
+		_, err := io.WriteString(w, event.Kind.String()+f.line(event))
 		return err
 	}
-	object["event"] = event.Kind.String()
 	encoder := json.NewEncoder(w)
 	encoder.SetEscapeHTML(false)
-	return encoder.Encode(object)
+	return encoder.Encode(eventObject(event))
+}
+
+// line returns what follows the kind of an event.
+func (f *watchFlags) line(event *client.Event) string {
+	switch event.Kind {
+	case client.EventSet:
+		return "\t" + listedLine(new(listedRecord(&event.Entry)), !f.keysOnly)
+	case client.EventDeleted:
+		return "\t" + quoted([]byte(event.Key)) + "\n"
+	default:
+		return "\n"
+	}
+}
+
+// eventObject returns an event with the fields of an HTTP watch.
+func eventObject(event *client.Event) map[string]any {
+	object := map[string]any{}
+	switch event.Kind {
+	case client.EventSet:
+		object = listedObject(new(listedRecord(&event.Entry)))
+	case client.EventDeleted:
+		jsonBytes(object, "key", []byte(event.Key))
+	default:
+	}
+	object["event"] = event.Kind.String()
+	return object
 }
 
 // listedRecord returns an entry in the form that listings print.

@@ -89,7 +89,7 @@ func (h *Hub) join(q Query) (*topic, <-chan struct{}) {
 	t := h.mu.topics[q.id()]
 	if t == nil {
 		t = newTopic(h.ctx, q)
-		h.mu.topics[q.id()] = t
+		h.mu.topics[t.id] = t
 		h.mu.index.add(t)
 		h.chargeLocked(t, topicBytes+2*(len(t.bounds.From)+len(t.bounds.To)))
 	}
@@ -121,14 +121,14 @@ func (h *Hub) endLocked(t *topic, cause *katakv.Error) {
 	if !h.hasLocked(t) {
 		return
 	}
-	delete(h.mu.topics, t.query.id())
+	delete(h.mu.topics, t.id)
 	h.mu.index.remove(t)
 	h.mu.heldBytes -= t.chargedBytes
 	h.mu.memory.Hold(h.mu.heldBytes)
 	t.end(cause)
 }
 
-func (h *Hub) hasLocked(t *topic) bool { return h.mu.topics[t.query.id()] == t }
+func (h *Hub) hasLocked(t *topic) bool { return h.mu.topics[t.id] == t }
 
 func (h *Hub) charge(t *topic, grownBytes int) {
 	h.mu.Lock()

@@ -33,6 +33,7 @@ func (q *Query) id() topicID {
 // topic is what all watchers with the same query share.
 type topic struct {
 	query  Query
+	id     topicID
 	bounds keyrange.Bounds
 	slots  slot.Range
 	// ctx ends with the topic. Its cause is a *katakv.Error.
@@ -60,7 +61,7 @@ type topic struct {
 }
 
 func newTopic(ctx context.Context, q Query) *topic {
-	t := &topic{query: q, bounds: q.Bounds(), slots: q.WatchedSlots(q.Database)}
+	t := &topic{query: q, id: q.id(), bounds: q.Bounds(), slots: q.WatchedSlots(q.Database)}
 	t.ctx, t.end = context.WithCancelCause(ctx)
 	t.mu.view, t.mu.cursors = newView(), map[*cursor]struct{}{}
 	return t

@@ -66,7 +66,7 @@ func checkAccess(keys keyrange.Bounds, user *access.User) *katakv.Error {
 }
 
 // Watches reports whether the watcher is for a query.
-func (w *Watcher) Watches(q Query) bool { return q.id() == w.topic.query.id() }
+func (w *Watcher) Watches(q Query) bool { return q.id() == w.topic.id }
 
 // Next waits for the next page. It returns an empty one after [keyrange.WatchHeartbeat], or when ctx ends. An error
 // ends the watch. The memory of the page is reserved until [Watcher.Release].
