@@ -6,6 +6,7 @@ import (
 	"math/bits"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 const (
@@ -173,6 +174,8 @@ type lane struct {
 	queue   []*waiter
 	// grants counts the waiters that have got their memory.
 	grants uint64
+	// roundBegan is for [lane.endRoundLocked], and guarded like them.
+	roundBegan time.Duration
 }
 
 // Budget is the part of an [Account] for one use.

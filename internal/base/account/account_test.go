@@ -381,3 +381,29 @@ func TestRequestsThatOutgrowTheirWeightDoNotStarveADeclaredOne(t *testing.T) {
 		clients.Wait()
 	})
 }
+
+func TestSlowRequestsDoNotStarveALargeOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &account.New(account.Limits{Input: limit}).Input
+		var slowRequests atomic.Int64
+		var largeWasServed atomic.Bool
+		var clients sync.WaitGroup
+		for range 20 {
+			clients.Go(func() {
+				for !largeWasServed.Load() {
+					r := reserve(t, b, limit/4)
+					slowRequests.Add(1)
+					<-time.After(time.Second)
+					r.Release()
+				}
+			})
+		}
+		synctest.Wait()
+		reserve(t, b, 1000*limit).Release()
+		largeWasServed.Store(true)
+		if got := slowRequests.Load(); got > 50 {
+			t.Errorf("it has waited for %d requests, of which five run each second", got)
+		}
+		clients.Wait()
+	})
+}

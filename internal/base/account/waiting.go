@@ -1,6 +1,7 @@
 package account
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/bits"
@@ -80,6 +81,9 @@ func (a *Account) enqueue(l *lane, w *waiter) (grants uint64) {
 	if r.place == 0 || r.bytes == 0 {
 		r.place, r.weight = r.budget.nextPlaceLocked(w.weight), w.weight
 	}
+	if r.budget.isWeighted {
+		l.endRoundLocked(clock.Monotonic())
+	}
 	at := sort.Search(len(l.queue), func(i int) bool { return l.queue[i].reservation.place > r.place })
 	l.queue = slices.Insert(l.queue, at, w)
 	l.waiting.Add(1)
@@ -106,6 +110,29 @@ func (b *Budget) nextPlaceLocked(weight int) uint64 {
 	last := &b.lastPlaces[magnitude]
 	*last = max(*last, front) + b.overruns[magnitude].Swap(0) + uint64(weight)
 	return *last
+}
+
+// roundTime is about the longest that the first waiter of a magnitude is overtaken. Equal numbers of bytes are no bound
+// in time: requests of few bytes may run slowly, and then pass a large one for minutes.
+const roundTime = 5 * time.Second
+
+// endRoundLocked moves the first waiter of each magnitude to the front, once in each roundTime.
+func (l *lane) endRoundLocked(now time.Duration) {
+	if len(l.queue) == 0 {
+		l.roundBegan = now
+	}
+	if now-l.roundBegan < roundTime {
+		return
+	}
+	l.roundBegan = now
+	var isSeen [bits.UintSize + 1]bool
+	for _, w := range l.queue {
+		magnitude := bits.Len(uint(w.reservation.weight))
+		if !isSeen[magnitude] {
+			isSeen[magnitude], w.reservation.place = true, l.queue[0].reservation.place
+		}
+	}
+	slices.SortStableFunc(l.queue, func(a, b *waiter) int { return cmp.Compare(a.reservation.place, b.reservation.place) })
 }
 
 // progressOf returns a number that rises while the queue of a lane advances.
