@@ -15,13 +15,15 @@ import (
 // maxCounts limits how many requests that count keys run at a time, so that CPUs stay free for others.
 const maxCounts = 2
 
-// counting limits the requests that count keys, reading those that read many keys or elements, and copying those that
+// counting limits the requests that count keys, reading those that read many elements, and copying those that
 // only take much memory, such as the GET of a large value. They are separate, so that none waits for a slower kind.
 var (
 	counting, reading = semaphore.NewWeighted(maxCounts), semaphore.NewWeighted(maxCounts)
 	copying           = semaphore.NewWeighted(1)
 	// estimating limits the counts that read few records, for INFO and RANDOMKEY.
 	estimating = semaphore.NewWeighted(maxCounts)
+	// gathering limits the reads of many single values. A very large one holds memory on all nodes while it is queued.
+	gathering = semaphore.NewWeighted(maxCounts)
 )
 
 // longQueueWait is how long a long read may be queued before the node checks whether its client has disconnected, and
@@ -55,6 +57,8 @@ func (l *coreLoop) RunLongRead(c *replica.LongRead) {
 		limiter = counting
 	} else if c.Fast() {
 		limiter = copying
+	} else if c.AllFast() {
+		limiter = gathering
 	}
 	started := n.group.Start(func() {
 		if !awaitTurn(n.ctx, limiter, c) {

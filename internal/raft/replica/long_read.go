@@ -88,15 +88,16 @@ func (c *LongRead) Reads() bool { return c.reads }
 
 // Fast reports whether the request takes only much memory, and little time. Its router waits no longer than usual.
 func (c *LongRead) Fast() bool {
-	return !Long(c.done.Request.Operations) && c.allFast()
+	return !Long(c.done.Request.Operations) && c.AllFast()
 }
 
 // Estimates reports whether the request uses the key counts or a pin, but reads few records.
 func (c *LongRead) Estimates() bool {
-	return !c.reads && (c.allFast() || !slices.ContainsFunc(c.operations, counts))
+	return !c.reads && (c.AllFast() || !slices.ContainsFunc(c.operations, counts))
 }
 
-func (c *LongRead) allFast() bool {
+// AllFast reports whether each command takes little time for each of its arguments.
+func (c *LongRead) AllFast() bool {
 	slow := func(op command.Operation) bool { return !op.Spec.Flags.Has(command.SpecFast) }
 	return !slices.ContainsFunc(c.operations, slow)
 }
