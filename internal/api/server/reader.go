@@ -31,10 +31,10 @@ type reader struct {
 // close.
 func (r *reader) prepare() bool {
 	r.renewAfterCommand()
-	fits := r.memory.TryResize(r.heldInput())
+	fits := r.memory.TryResize(r.keptInput())
 	if fits {
 		r.parser.Space(readBytes) // grows the buffer now, so that its new size is charged
-		fits = r.memory.TryResize(r.heldInput())
+		fits = r.memory.TryResize(r.keptInput())
 	}
 	switch {
 	case !fits: // the connection is about to wait, and reads nothing meanwhile
@@ -131,6 +131,19 @@ func (r *reader) unfinished() bool {
 // Otherwise many clients would each hold a part of theirs, and only one at a time could continue.
 func (r *reader) heldInput() int { return r.chargeFor(r.commandBytes() + r.parser.ComingBytes()) }
 
+// spareInput returns what a connection asks for in addition if it must wait. Others take the memory while it reads, so
+// a command of many arguments would otherwise wait again before each read. It is no more than the client has sent.
+func (r *reader) spareInput() int {
+	const spareShare = 4 // of the budget
+	return min(max(r.commandBytes()-freeCommandBytes, 0), r.memory.Limit()/spareShare)
+}
+
+// keptInput is [reader.heldInput] with the spare memory that the connection has got.
+func (r *reader) keptInput() int {
+	held := r.heldInput()
+	return max(held, min(held+r.spareInput(), r.memory.Bytes()))
+}
+
 // commandBytes returns the memory of the incomplete command and the open transaction.
 func (r *reader) commandBytes() int {
 	return r.parser.HeldBytes() - r.parser.BufferBytes() + r.transaction.heldBytes()
@@ -146,7 +159,10 @@ func (r *reader) chargeFor(commandBytes int) int {
 // must close.
 func (r *reader) accountInput() bool {
 	const argumentWeight = 256 // an element takes about as much memory and time as so many bytes of a value
-	held := r.heldInput()
+	if r.memory.TryResize(r.keptInput()) {
+		return true
+	}
+	held := r.heldInput() + r.spareInput()
 	args, bytes := r.parser.Declared()
 	err := r.memory.ResizeWeighted(r.server.ctx, held, max(held, bytes+args*argumentWeight), r.server.config.InputWait)
 	if err != nil {
