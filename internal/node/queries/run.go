@@ -32,6 +32,8 @@ type Options struct {
 	// Timeout limits the request; the default is [search.DefaultTimeout]. BuildWait may set a lower limit for the wait
 	// until the index is built.
 	Timeout, BuildWait time.Duration
+	// Queued is how long the search has waited before. That counts toward disconnectGrace.
+	Queued time.Duration
 }
 
 // caller is the [router.Client] of a search.
@@ -44,7 +46,7 @@ type caller struct {
 func (c *caller) elapsed() time.Duration { return clock.Monotonic() - c.begun }
 
 func (c *caller) canceled() bool {
-	return c.ctx.Err() != nil || c.Client != nil && c.elapsed() > disconnectGrace && c.Client.Gone()
+	return c.ctx.Err() != nil || c.Client != nil && c.Queued+c.elapsed() > disconnectGrace && c.Client.Gone()
 }
 
 // Gone reports whether the search has timed out or was canceled.

@@ -44,7 +44,10 @@ func (x execution) run(args [][]byte, ix *schema.Index, buildWait time.Duration)
 		if r.Scan != nil {
 			r.Scan.CapacityBytes = x.cursors.batchCapacity()
 		}
-		options := queries.Options{Client: x.Client, Timeout: max(left(), time.Nanosecond), BuildWait: buildWait}
+		options := queries.Options{
+			Client: x.Client, Timeout: max(left(), time.Nanosecond), BuildWait: buildWait,
+			Queued: clock.Monotonic() - begun,
+		}
 		return x.indexes.Run(x.ctx, ix, r, options)
 	}
 	limit := x.memory.firstLimit()
