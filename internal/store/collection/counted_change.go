@@ -38,6 +38,46 @@ func (c *Counted) Insert(key, value []byte) {
 	}
 }
 
+// InsertAll is Insert for count elements, which are faster to add if they are neighbors. It calls element once for
+// each, in order.
+func (c *Counted) InsertAll(count int, element func(i int) (key, value []byte)) {
+	c.changeAll(count, 1, element, c.Insert, c.store.SetSubkey)
+}
+
+// changeAll adds or removes elements, as sign says. As long as they only change the counts of the cached path, it calls
+// write for their subkeys, and stores the nodes once afterwards. It calls change for the others, and for the last
+// one, after which the tree may need fewer levels.
+func (c *Counted) changeAll(count, sign int, element func(i int) (key, value []byte), change, write func(_, _ []byte)) {
+	isStored := true
+	for i := range count {
+		key, value := element(i)
+		if i < count-1 && c.addToCachedPath(key, sign*weightOf(key, value), sign) {
+			write(c.scratchName(0, key), value)
+			isStored = false
+			continue
+		}
+		for level := 0; !isStored && level < len(c.path); level++ {
+			c.setNode(level+1, &c.path[level])
+		}
+		isStored = true
+		change(key, value)
+	}
+}
+
+// addToCachedPath changes the counts of the cached path, if that covers a key and its leaf becomes neither full nor
+// empty. It stores nothing.
+func (c *Counted) addToCachedPath(key []byte, weight, elements int) bool {
+	isCovered := c.levels > 0 && len(c.path) == c.levels && c.covers(key)
+	if !isCovered || c.path[0].weight+weight > c.maxWeight || c.path[0].elements+elements <= 0 {
+		return false
+	}
+	c.path[0].weight += weight
+	for i := range c.path {
+		c.path[i].elements += elements
+	}
+	return true
+}
+
 // Replace changes the value of an existing element from old to value. A long value weighs more, so the weight of the
 // element's leaf may change too. Replace never splits: a leaf that becomes too heavy is split by the next Insert into
 // it.

@@ -23,9 +23,7 @@ func (l *leaf) subtract(weight, elements int) {
 func (c *Counted) RemoveAll(count int, down bool, element func(i int) (key, value []byte)) {
 	// The bulk path reads every leaf of the tree, which only pays off if there are more removals than leaves.
 	if !c.outnumbersLeaves(count) {
-		for i := range count {
-			c.Remove(element(i))
-		}
+		c.changeAll(count, -1, element, c.Remove, func(name, _ []byte) { c.store.DeleteSubkey(name) })
 		return
 	}
 	ascending := func(i int) (key, value []byte) {

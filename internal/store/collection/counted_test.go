@@ -209,3 +209,46 @@ func TestCountedWritesLittleMoreThanTheElement(t *testing.T) {
 		t.Errorf("%d insertions took %d writes, %d bytes", changes, writes, bytes)
 	}
 }
+
+func TestRunsOfChangesAreLikeSingleOnes(t *testing.T) {
+	random := rand.New(rand.NewPCG(3, 4))
+	r, next := newRun(t, 12), 0
+	for round := range 600 {
+		count, grows := 1+random.IntN(12), round%200 < 100 == (random.IntN(5) > 0)
+		at := random.IntN(len(r.keys) + 1)
+		if grows {
+			prefix := fmt.Sprintf("%03d-", random.IntN(4))
+			keys := make([]string, count)
+			for i := range keys {
+				next++
+				keys[i] = fmt.Sprintf("%s%06d", prefix, next)
+				r.values[keys[i]] = strings.Repeat("v", random.IntN(30)/29*1000)
+			}
+			r.InsertAll(count, func(i int) (key, value []byte) { return []byte(keys[i]), []byte(r.values[keys[i]]) })
+			r.keys = append(r.keys, keys...)
+			slices.Sort(r.keys)
+		} else {
+			keys := r.keys[at:min(at+count, len(r.keys))]
+			r.RemoveAll(len(keys), false, func(i int) (key, value []byte) { return []byte(keys[i]), []byte(r.values[keys[i]]) })
+			for _, key := range keys {
+				delete(r.values, key)
+			}
+			r.keys = slices.Delete(r.keys, at, at+len(keys))
+		}
+		r.reopen()
+		for _, key := range r.keys[random.IntN(len(r.keys)+1):] {
+			if random.IntN(20) == 0 {
+				r.checkOnce(key, 3)
+			}
+		}
+	}
+}
+
+func TestARunWritesItsNodesOnce(t *testing.T) {
+	const count = 10_000
+	r := newRun(t, collection.MaxNodeWeight)
+	r.InsertAll(count, func(i int) (key, value []byte) { return fmt.Appendf(nil, "%06d", i), nil })
+	if r.store.Writes > count+count/10 {
+		t.Errorf("%d elements have taken %d writes", count, r.store.Writes)
+	}
+}

@@ -22,6 +22,9 @@ type Map struct {
 	head     []byte
 	ownsHead bool
 	changed  bool
+	// knowsNextExpiry is set while the time in the head is known to be that of the first entry in the expiry index.
+	knowsNextExpiry bool
+	name            NameBuffer
 }
 
 // The flags in the first byte of a map's head.
@@ -57,6 +60,7 @@ func openMap(s Store, isSet bool) *Map {
 		}
 		m.size, m.head, m.ownsHead = 0, []byte{byte(first)}, true
 	}
+	m.knowsNextExpiry = m.head[0]&^flagEncoding == flagSubkeys|flagTimes && NextExpiry(m.head) > minShiftedTime
 	return m
 }
 
@@ -176,7 +180,7 @@ func (m *Map) Delete(name []byte) bool {
 	if !found {
 		return false
 	}
-	m.deleteSubkey(SubkeyName(name), old.expireAt)
+	m.deleteSubkey(m.name.Of(name), old.expireAt)
 	// Packing reads the elements, and fails if they are too large. So it is tried only when the size is a power of two.
 	if m.size <= maxPacked/4 && m.size&(m.size-1) == 0 {
 		m.pack()

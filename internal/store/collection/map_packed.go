@@ -89,6 +89,11 @@ func (m *Map) find(name []byte) (at, end int, e element, found bool) {
 		n, ordered = integer(name)
 	}
 	insertAt := len(m.head)
+	// While a command fills a new map, most names are absent. Searching the bytes shows that much faster than decoding.
+	isFilling := m.ownsHead && !ordered && m.size > lookupCost && m.store.Size() == 0
+	if isFilling && !bytes.Contains(m.head, name) {
+		return insertAt, insertAt, element{}, false
+	}
 	for at = m.elementsStart(); at < len(m.head); at = end {
 		e, end = m.element(at)
 		if bytes.Equal(e.Name, name) {
@@ -146,5 +151,5 @@ func (m *Map) pack() {
 		m.deleteSubkey(SubkeyName(e.Name), e.expireAt)
 		packed = m.appendElement(packed, e)
 	}
-	m.head, m.ownsHead, m.size = packed, true, len(all)
+	m.head, m.ownsHead, m.size, m.knowsNextExpiry = packed, true, len(all), false
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"hash/crc32"
+	"slices"
 )
 
 // A large map has a subkey for each element. Subkeys are ordered by a hash of the name, so that a number can be the
@@ -48,9 +49,7 @@ func hashOf(name []byte) uint32 {
 }
 
 // SubkeyName returns the name of an element's subkey.
-func SubkeyName(name []byte) []byte {
-	return AppendSubkeyName(make([]byte, 0, HashBytes+min(len(name), MaxShortName+1)), name)
-}
+func SubkeyName(name []byte) []byte { return new(NameBuffer).Of(name) }
 
 // AppendSubkeyName appends the name of an element's subkey: the hash of the element's name, then the name itself. A
 // long name is replaced by its prefix and SHA-256, to keep engine keys short.
@@ -63,10 +62,19 @@ func AppendSubkeyName(dst, name []byte) []byte {
 	return append(append(dst, name[:longBegin]...), digest[:]...)
 }
 
+// NameBuffer is memory for the name of one subkey at a time.
+type NameBuffer []byte
+
+// Of is [SubkeyName], whose result is valid until the next call.
+func (b *NameBuffer) Of(name []byte) []byte {
+	*b = AppendSubkeyName(slices.Grow((*b)[:0], HashBytes+min(len(name), MaxShortName+1)), name)
+	return *b
+}
+
 // setSubkey writes the subkey of an element, and updates the expiry index. before is the element's previous expiry
 // time; 0 if none.
 func (m *Map) setSubkey(e *element, before int64) {
-	name := SubkeyName(e.Name)
+	name := m.name.Of(e.Name)
 	var data []byte
 	if !m.isSet {
 		data = binary.AppendUvarint(make([]byte, 0, 1+len(e.Value)), uint64(m.storedTime(e.expireAt)))
@@ -78,9 +86,7 @@ func (m *Map) setSubkey(e *element, before int64) {
 	if before == e.expireAt {
 		return
 	}
-	if before != 0 {
-		m.store.DeleteSubkey(expirySubkey(m.storedTime(before), name))
-	}
+	m.deleteExpiry(name, before)
 	if e.expireAt != 0 {
 		m.store.SetSubkey(expirySubkey(m.storedTime(e.expireAt), name), nil)
 		m.lowerNextExpiry(e.expireAt)
@@ -91,21 +97,21 @@ func (m *Map) setSubkey(e *element, before int64) {
 // expiry index is deleted too.
 func (m *Map) deleteSubkey(name []byte, at int64) {
 	m.store.DeleteSubkey(name)
-	if at != 0 {
-		m.store.DeleteSubkey(expirySubkey(m.storedTime(at), name))
-	}
+	m.deleteExpiry(name, at)
 	m.size--
 	m.changed = true
 }
 
 // subkey looks up an element in a map with subkeys, even if it has expired.
 func (m *Map) subkey(name []byte) (e element, found bool) {
-	subkey := SubkeyName(name)
+	subkey := m.name.Of(name)
 	data, found := m.store.Subkey(subkey)
 	if !found {
 		return element{}, false
 	}
-	return m.decodeSubkey(subkey, data), true
+	e = m.decodeSubkey(subkey, data)
+	e.Name = name // instead of the buffer
+	return e, true
 }
 
 // decodeSubkey decodes a hash field or set member from the name and value of its subkey. A short element name is in the

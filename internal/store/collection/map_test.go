@@ -398,3 +398,27 @@ func TestSmallSetsAreInOrder(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+// TestWholeMapIsUnpackedLate changes hashes of 3 KB that were written whole, until they have subkeys.
+func TestWholeMapIsUnpackedLate(t *testing.T) {
+	const hashes, fields = 200, 30
+	changes := 0
+	for hash := range hashes {
+		store := collectiontest.New()
+		m := collection.OpenMap(store)
+		for i := range fields {
+			m.Set(fmt.Appendf(nil, "field %d", i), fmt.Appendf(nil, "%0100d", hash))
+		}
+		for m.Save(); store.SubkeyCount() == 0 && changes < 100*hashes; changes++ {
+			m = collection.OpenMap(store)
+			m.Set([]byte("field 0"), fmt.Appendf(nil, "%0100d", changes))
+			m.Save()
+		}
+		if m.Len() != fields {
+			t.Fatalf("got %d fields, want %d", m.Len(), fields)
+		}
+	}
+	if mean := changes / hashes; mean < 10 || mean > 24 {
+		t.Errorf("a hash is unpacked after %d changes on average, want about 16", mean)
+	}
+}

@@ -53,7 +53,7 @@ func (m *Map) setHasTimes(hasTimes bool) {
 // updateNextExpiry writes the earliest expiry time of the hash's fields to the head, so that [NextExpiry] needs no
 // scan. If no field has a TTL any more, it removes the times from the head.
 func (m *Map) updateNextExpiry() {
-	if m.head[0]&flagTimes == 0 {
+	if m.head[0]&flagTimes == 0 || m.knowsNextExpiry {
 		return
 	}
 	next := int64(0)
@@ -95,6 +95,14 @@ func (m *Map) expiryIndexStart() []byte {
 		return []byte{expiryPrefix}
 	}
 	return timeBound(m.storedTime(next))
+}
+
+// deleteExpiry deletes the entry of an element's subkey from the expiry index, unless its time is zero.
+func (m *Map) deleteExpiry(subkey []byte, at int64) {
+	if at != 0 {
+		m.store.DeleteSubkey(expirySubkey(m.storedTime(at), subkey))
+		m.knowsNextExpiry = m.knowsNextExpiry && at > NextExpiry(m.head)
+	}
 }
 
 // lowerNextExpiry keeps the head's time a lower bound until Save, when an entry is added to the expiry index.

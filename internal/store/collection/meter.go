@@ -23,6 +23,8 @@ type Meter interface {
 	// Budget returns the budget that all commands of the transaction or script share. It is nil if the store needs
 	// all elements removed one by one.
 	Budget() *Budget
+	// UnpacksLate reports whether a collection that was written whole may stay packed: see [MaxPackedBytes].
+	UnpacksLate() bool
 }
 
 // Budget bounds how many subkeys removals write or delete one by one, because every replica applies those writes in one
@@ -87,3 +89,6 @@ func (Unmetered) Skim(read func()) { read() }
 
 // Budget implements [Meter].
 func (Unmetered) Budget() *Budget { return nil }
+
+// UnpacksLate implements [Meter].
+func (Unmetered) UnpacksLate() bool { return true }

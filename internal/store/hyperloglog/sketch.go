@@ -82,13 +82,19 @@ func (s Sketch) Add(element []byte) (next Sketch, changed, ok bool) {
 	return s.raise(place(element))
 }
 
-// Raise merges r into the sketch, as PFMERGE does: each register becomes the maximum of both values. It updates the
-// registers one by one, so that the sparse encoding is the same as in Redis. With dense, the result has the dense
+// Raise merges r into the sketch, as PFMERGE does: each register becomes the maximum of both values. It updates
+// sparse registers one by one, so that their encoding is the same as in Redis. With dense, the result has the dense
 // encoding. ok is false if s is corrupt.
 func (s Sketch) Raise(r *Registers, dense bool) (next Sketch, ok bool) {
 	next, ok = s, true
 	if dense {
 		next, ok = s.toDense()
+	}
+	if ok && next.Dense() {
+		all := *r
+		all.Merge(next)
+		next.setRegisters(&all)
+		return next, true
 	}
 	for i := 0; ok && i < len(r); i++ {
 		if r[i] > 0 {
@@ -144,6 +150,15 @@ func (s Sketch) setRegister(i int, value byte) {
 	}
 }
 
+// setRegisters sets all registers of the dense encoding. Four of them fill three bytes.
+func (s Sketch) setRegisters(r *Registers) {
+	for i, at := 0, headerBytes; i < numRegisters; i, at = i+4, at+3 {
+		s[at] = r[i] | r[i+1]<<6
+		s[at+1] = r[i+1]>>2 | r[i+2]<<4
+		s[at+2] = r[i+2]>>4 | r[i+3]<<2
+	}
+}
+
 // toDense converts s from the run-length (sparse) encoding to the dense one, which has six bits for each register. It
 // returns false if s is corrupt.
 func (s Sketch) toDense() (Sketch, bool) {
@@ -157,8 +172,6 @@ func (s Sketch) toDense() (Sketch, bool) {
 	dense := make(Sketch, denseBytes)
 	copy(dense, s[:headerBytes])
 	dense[encodingAt] = encodingDense
-	for i, value := range registers {
-		dense.setRegister(i, value)
-	}
+	dense.setRegisters(&registers)
 	return dense, true
 }

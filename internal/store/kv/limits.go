@@ -11,7 +11,6 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/dbsize"
 	"github.com/katakv/katakv/internal/store/kv/eviction"
 	"github.com/katakv/katakv/internal/store/kv/layout"
-	"github.com/katakv/katakv/internal/store/kv/subkeytree"
 	"github.com/katakv/katakv/internal/store/lrustats"
 )
 
@@ -150,7 +149,7 @@ func (v countedView) ReadBefore(key []byte, get func(engine.Reader, []byte) ([]b
 func (v countedView) ScanBefore(
 	of layout.ValueID, span engine.Span, deleted []engine.Span, visit func(key, value []byte) bool,
 ) {
-	proposed := subkeytree.NewCursor(v.overlay.ordered(), span, false)
+	proposed := v.overlay.ordered().NewCursor(span, false)
 	err := v.mergeAhead(span, false, of.Creation.Index(), deleted, visit, proposed)
 	v.fail(err, "count the subkeys of a collection")
 }

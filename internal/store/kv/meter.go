@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/largeelements"
@@ -265,6 +266,11 @@ func (c *elements) Budget() *collection.Budget {
 		return nil
 	}
 	return &c.read.meter.budget
+}
+
+// UnpacksLate implements [collection.Meter].
+func (c *elements) UnpacksLate() bool {
+	return c.read.mode != modeRead && c.write.eval.settings.FeatureLevel >= feature.LateUnpacking
 }
 
 // addToReply adds n bytes to the size of the current command's reply, and reports whether they fit. A reply that is too

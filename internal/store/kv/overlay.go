@@ -20,8 +20,8 @@ type overlay struct {
 	subkeys, others effectIndex
 	// cleared are the ranges that entries delete before their other effects, by ascending index.
 	cleared []clearing
-	// unapplied holds the subkeys that the first inOrder layers write, sorted.
-	unapplied *subkeytree.Tree
+	// unapplied holds the subkeys that the first inOrder layers write.
+	unapplied subkeytree.Proposed
 	inOrder   int
 }
 
@@ -156,9 +156,6 @@ func (o *overlay) drop(index katakv.Index) {
 		l := &o.layers[n]
 		o.bytes -= len(l.effects)
 		o.writes -= l.writes
-		if n < o.inOrder {
-			o.forget(l)
-		}
 		n++
 	}
 	if n == 0 {
@@ -167,6 +164,7 @@ func (o *overlay) drop(index katakv.Index) {
 	// Only applied effects may go. If a later entry writes the same key, its effect must keep hiding the engine's
 	// value.
 	applied := func(p keyEffect) bool { return p.index <= index }
+	o.unapplied.Drop(index)
 	o.subkeys.byKey.DropWhile(applied)
 	o.others.byKey.DropWhile(applied)
 	rest := copy(o.layers, o.layers[n:])

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -26,7 +27,8 @@ func TestCollectionThatIsWrittenWholeIsOneRecord(t *testing.T) {
 		}{
 			{[]command.Operation{test.write(elements[:30])}, "30", false},
 			{[]command.Operation{do("expire", "k", "100")}, "30", false},
-			{[]command.Operation{test.write(elements[30:31])}, "31", true},
+			{[]command.Operation{test.write(elements[30:31])}, "31", false},
+			{[]command.Operation{test.write(elements[31:])}, "50", true},
 			{[]command.Operation{do("del", "k"), test.write(elements[:30])}, "30", false},
 			{[]command.Operation{do("del", "k"), test.write(elements)}, "50", true},
 		} {
@@ -37,6 +39,17 @@ func TestCollectionThatIsWrittenWholeIsOneRecord(t *testing.T) {
 					name, length, hasSubkeys, step.length, step.hasSubkeys)
 			}
 		}
+	}
+}
+
+// An older leader may execute a participant again, and must find the same order of members.
+func TestFirstChangeUnpacksAtOlderLevels(t *testing.T) {
+	l := newLeader(t)
+	l.evaluator.Settings().FeatureLevel = feature.LateUnpacking - 1
+	l.run(t, noon, do("sadd", append([]string{"k"}, names(strings.Repeat("v", 100), 30)...)...))
+	l.run(t, noon, do("sadd", "k", "new"))
+	if len(subkeysIn(t, l.engine)) == 0 {
+		t.Error("the set is still packed")
 	}
 }
 

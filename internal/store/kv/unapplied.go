@@ -23,35 +23,13 @@ func (w *writes) ordered() *subkeytree.Positions {
 	return w.unapplied
 }
 
-// ordered returns the subkeys that proposed entries have written or deleted, sorted, for scans of collections. The tree
-// is built on demand, and each call adds only the entries since the last one.
-func (o *overlay) ordered() *subkeytree.Tree {
-	if o.unapplied == nil {
-		o.unapplied = subkeytree.New()
-	}
+// ordered returns the subkeys that proposed entries have written or deleted, for scans of collections. The index is
+// built on demand, and each call adds only the entries since the last one.
+func (o *overlay) ordered() *subkeytree.Proposed {
 	for ; o.inOrder < len(o.layers); o.inOrder++ {
-		l := &o.layers[o.inOrder]
-		l.each(func(kind layout.Effect, key, value []byte) {
-			if layout.IsSubkey(key) {
-				o.unapplied.ReplaceOrInsert(subkeytree.Subkey{
-					Key: key, Index: l.index, Present: kind == layout.EffectPut, Value: value,
-				})
-			}
-		})
+		o.unapplied.Add(o.layers[o.inOrder].index, o.layers[o.inOrder].effects)
 	}
-	return o.unapplied
-}
-
-// forget removes the subkeys of an applied entry from the sorted tree of unapplied subkeys. A subkey that a later entry
-// has written again stays.
-func (o *overlay) forget(l *layer) {
-	l.each(func(_ layout.Effect, key, _ []byte) {
-		if layout.IsSubkey(key) {
-			if p, ok := o.unapplied.Get(subkeytree.Subkey{Key: key}); ok && p.Index == l.index {
-				o.unapplied.Delete(p)
-			}
-		}
-	})
+	return &o.unapplied
 }
 
 // merge scans the subkeys in a span, in descending order if down is set. It merges the engine's subkeys with the writes
@@ -78,7 +56,7 @@ func (v *view) merge(span engine.Span, down bool, created katakv.Index, visit fu
 		}
 		found = true
 		return visit(key, value)
-	}, pending.NewCursor(rest, down), subkeytree.NewCursor(v.overlay.ordered(), rest, down))
+	}, pending.NewCursor(rest, down), v.overlay.ordered().NewCursor(rest, down))
 }
 
 // scanValue is an ascending merge. isApplied says that the engine has the value's latest state, which saves the time

@@ -110,6 +110,8 @@ type sortedElement struct {
 	element []byte
 	by      []byte // nil: there is no such key
 	score   float64
+	// position orders equal elements. A stable sort would take several times as long.
+	position int
 }
 
 var errNoScores = syntax.Invalidf("One or more scores can't be converted into double")
@@ -177,6 +179,9 @@ func elementsToSort(
 	if sortable && (!tx.Collection(key, v.Type).CanRead(v.Size) || !tx.Hold(v.Size*collection.ValueBytes)) {
 		return nil, v.Type, nil
 	}
+	if sortable {
+		elements = make([]sortedElement, 0, min(v.Size, collection.MaxExpected))
+	}
 	switch v.Type {
 	case command.TypeNone:
 	case command.TypeList:
@@ -211,6 +216,7 @@ func elementsToSort(
 func (o *sortOptions) sort(tx command.Tx, elements []sortedElement) *katakv.Error {
 	for i := range elements {
 		e := &elements[i]
+		e.position = i
 		if e.by = e.element; o.by != nil {
 			e.by = patternValue(tx, o.by, e.element)
 		}
@@ -221,7 +227,7 @@ func (o *sortOptions) sort(tx command.Tx, elements []sortedElement) *katakv.Erro
 			}
 		}
 	}
-	slices.SortStableFunc(elements, func(a, b sortedElement) int {
+	slices.SortFunc(elements, func(a, b sortedElement) int {
 		order := 0
 		switch {
 		case !o.alpha:
@@ -232,9 +238,9 @@ func (o *sortOptions) sort(tx command.Tx, elements []sortedElement) *katakv.Erro
 			order = bytes.Compare(a.by, b.by)
 		}
 		if o.descending {
-			return -order
+			order = -order
 		}
-		return order
+		return cmp.Or(order, cmp.Compare(a.position, b.position))
 	})
 	return nil
 }

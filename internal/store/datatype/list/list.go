@@ -136,9 +136,7 @@ func (l *List) Push(at End, elements ...[]byte) {
 	switch {
 	case l.tree != nil:
 		recordPushed(l.journal, at, elements)
-		for _, element := range elements {
-			l.pushToTree(at, element)
-		}
+		l.pushToTree(at, elements...)
 	case at == Right:
 		l.packed = append(l.packed, elements...)
 	default:

@@ -56,23 +56,25 @@ func (l *List) unpack() {
 	l.size, l.first, l.last = len(elements), origin, origin+position(len(elements)-1)*stride
 }
 
-// pushToTree adds an element at an end of a list with subkeys. Its position is the next multiple of stride beyond that
-// end, which leaves a gap for insertions and keeps the key short, since keys omit trailing zero bytes.
-func (l *List) pushToTree(at End, element []byte) {
+// pushToTree adds elements one by one at an end of a list with subkeys.
+func (l *List) pushToTree(at End, elements ...[]byte) {
+	l.tree.InsertAll(len(elements), func(i int) (key, value []byte) { return l.extend(at).key(), elements[i] })
+}
+
+// extend moves an end outward for a new element, and returns its position. That is the next multiple of stride, which
+// leaves a gap for insertions and keeps the key short, since keys omit trailing zero bytes.
+func (l *List) extend(at End) position {
+	l.size++
 	switch {
-	case l.size == 0:
+	case l.size == 1:
 		l.first, l.last = origin, origin
 	case at == Left:
 		l.first = (l.first - 1) &^ (stride - 1)
+		return l.first
 	default:
 		l.last = (l.last + stride) &^ (stride - 1)
 	}
-	p := l.last
-	if at == Left {
-		p = l.first
-	}
-	l.tree.Insert(p.key(), element)
-	l.size++
+	return l.last
 }
 
 func (l *List) setEnd(at End, p position) {

@@ -85,12 +85,13 @@ func (o *claimOptions) option(args [][]byte, now int64) (rest [][]byte, err *kat
 
 // claimer gives pending entries of a group to a consumer.
 type claimer struct {
-	stream *Stream
-	group  *Group
-	to     *Consumer
-	now    int64
-	justID bool
-	reply  command.Reply // the entries, or their ids
+	stream  *Stream
+	entries finder
+	group   *Group
+	to      *Consumer
+	now     int64
+	justID  bool
+	reply   command.Reply // the entries, or their ids
 	// changed is set once the command has changed more than the consumer's seen time.
 	changed bool
 }
@@ -99,7 +100,8 @@ type claimer struct {
 // needed and updates its seen time, even if nothing is claimed afterwards.
 func newClaimer(tx command.Tx, args [][]byte, s *Stream, g *Group, justID bool) *claimer {
 	c := &claimer{
-		stream: s, group: g, now: tx.Present(), justID: justID, reply: command.Reply{Kind: command.ReplyArray},
+		stream: s, entries: finder{stream: s}, group: g, now: tx.Present(), justID: justID,
+		reply: command.Reply{Kind: command.ReplyArray},
 	}
 	if c.to = g.Consumer(args[3]); c.to == nil {
 		c.to, c.changed = createConsumer(tx, args[1], g, args[3]), true
@@ -111,13 +113,12 @@ func newClaimer(tx command.Tx, args [][]byte, s *Stream, g *Group, justID bool) 
 // entry looks up a stream entry for XCLAIM or XAUTOCLAIM, and returns its reply: the whole entry, or only the id with
 // JUSTID. found is false if the entry was deleted or trimmed, which can happen while it is still pending.
 func (c *claimer) entry(id ID) (reply command.Reply, found bool) {
-	c.stream.Ascend(id, id, func(e Entry) bool {
+	c.entries.find(id, func(e Entry) {
 		if found = true; c.justID {
 			reply = idReply(id)
 		} else {
 			reply = entryReply(e)
 		}
-		return false
 	})
 	return c.stream.keep(reply), found
 }

@@ -164,10 +164,10 @@ func (r *groupRead) claimIdle(g *Group, c *Consumer, now int64) (entries []comma
 		return nil
 	}
 	var claimed []Pending
+	stored := finder{stream: r.stream}
 	g.EachIdle(now-r.MinIdle, func(p Pending) bool {
-		r.stream.Ascend(p.ID, p.ID, func(e Entry) bool {
+		stored.find(p.ID, func(e Entry) {
 			claimed, entries = append(claimed, p), r.add(entries, e, now-p.DeliveredAt, p.Deliveries)
-			return false
 		})
 		return r.wantsMore(entries)
 	})
@@ -213,14 +213,14 @@ func (r *groupRead) pending(s *Stream, g *Group, c *Consumer, now int64) (entrie
 	}
 	measurePending(s, g, c, from, MaxID, r.Count)
 	var again []Pending
+	stored := finder{stream: s}
 	g.EachPending(from, c, func(p Pending) bool {
 		entry := command.Reply{
 			Kind: command.ReplyArray, Array: []command.Reply{idReply(p.ID), {Kind: command.ReplyNilArray}},
 		}
-		s.Ascend(p.ID, p.ID, func(e Entry) bool {
+		stored.find(p.ID, func(e Entry) {
 			entry = entryReply(e)
 			again = append(again, p)
-			return false
 		})
 		entries = append(entries, s.keep(entry))
 		return int64(len(entries)) != r.Count

@@ -48,9 +48,22 @@ type pending struct {
 	inSubkeys bool
 	packed    []owned
 	all       *pendingList
-	// of is the list of the consumer that was used last, whose number is owner.
-	of    *pendingList
+	// open has the lists of the consumers that were used last, the latest first. A claim moves entries between two.
+	open [2]ownerList
+}
+
+// ownerList is the list of the consumer with the number owner, unless it is nil.
+type ownerList struct {
+	list  *pendingList
 	owner uint64
+}
+
+func (o ownerList) is(owner uint64) bool { return o.list != nil && o.owner == owner }
+
+func (o ownerList) save() {
+	if o.list != nil {
+		o.list.save()
+	}
 }
 
 // maxPackedPending bounds what each delivery and each acknowledgement writes: about 8 bytes for each entry. To change
@@ -94,17 +107,19 @@ func (g *Group) groupList() *pendingList {
 }
 
 // consumerList returns the list of pending entries of the consumer with the number owner, for a group that keeps them
-// in subkeys. Only one consumer's list is cached, so the previous one is saved before it is replaced.
+// in subkeys. It saves the open list that it replaces.
 func (g *Group) consumerList(owner uint64) *pendingList {
-	p := &g.pending
-	if p.of == nil || p.owner != owner {
-		if p.of != nil {
-			p.of.save()
-		}
-		prefix := appendNumber(g.subkeyPrefix(pendingByOwnerPrefix), owner)
-		p.of, p.owner = &pendingList{stream: g.stream, prefix: prefix}, owner
+	open := &g.pending.open
+	if open[0].is(owner) {
+		return open[0].list
 	}
-	return p.of
+	if !open[1].is(owner) {
+		open[1].save()
+		prefix := appendNumber(g.subkeyPrefix(pendingByOwnerPrefix), owner)
+		open[1] = ownerList{&pendingList{stream: g.stream, prefix: prefix}, owner}
+	}
+	open[0], open[1] = open[1], open[0]
+	return open[0].list
 }
 
 // saveLists writes the unsaved changes of the open pending lists.
@@ -112,8 +127,8 @@ func (p *pending) saveLists() {
 	if p.all != nil {
 		p.all.save()
 	}
-	if p.of != nil {
-		p.of.save()
+	for _, o := range p.open {
+		o.save()
 	}
 }
 
@@ -194,7 +209,7 @@ func (g *Group) setOwned(next owned) {
 }
 
 // unpackPending moves the pending entries out of the group's record, which has become too large, into subkeys. Each
-// entry goes into two lists: the group's and its consumer's. Only one consumer's list is cached at a time, so the
+// entry goes into two lists: the group's and its consumer's. Few consumers' lists are open at a time, so the
 // entries are sorted by consumer first, and each list is opened once.
 func (g *Group) unpackPending() {
 	packed := g.pending.packed
@@ -267,7 +282,7 @@ func (g *Group) deletePendingOf(c *Consumer) {
 		g.groupList().delete(id)
 	}
 	g.stream.store.DeleteSubkeys(own.prefix, appendNumber(g.subkeyPrefix(pendingByOwnerPrefix), c.number+1))
-	g.pending.of = nil // drop the cached list of the consumer, which must not be written again
+	g.pending.open[0] = ownerList{} // drop the cached list of the consumer, which must not be written again
 	g.packPending()
 }
 

@@ -31,6 +31,7 @@ type SortedSet struct {
 	changed  bool
 	// skiplist says that Redis would encode the set as a skiplist, because it is or was large.
 	skiplist bool
+	name     collection.NameBuffer
 }
 
 // Scored is a member with its score.
@@ -145,10 +146,15 @@ func (s *SortedSet) replace(member []byte, score, old float64, found bool) {
 	if found && old == score {
 		return
 	}
-	if found {
+	switch {
+	case found && s.tree != nil: // the entry in the member index is overwritten below
+		s.removeFromOrder(sortKeyOf(member, old))
+	case found:
 		s.remove(member, old)
+		s.size++
+	default:
+		s.size++
 	}
-	s.size++
 	s.changed = true
 	// Track the encoding that Redis would use, because clients can observe it, as in OBJECT ENCODING and ZSCAN.
 	s.skiplist = s.skiplist || s.size > maxListpackScores || len(member) > collection.MaxListpackLength

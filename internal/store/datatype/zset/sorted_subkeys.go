@@ -107,7 +107,7 @@ func (s *SortedSet) addSubkeys(member []byte, score float64, p sortKey) {
 }
 
 func (s *SortedSet) setScore(member []byte, score float64) {
-	s.store.SetSubkey(collection.SubkeyName(member), appendScoreValue(nil, member, score))
+	s.store.SetSubkey(s.name.Of(member), appendScoreValue(nil, member, score))
 }
 
 // scoreValueBytes returns how much appendScoreValue appends.
@@ -128,7 +128,11 @@ func appendScoreValue(dst, member []byte, score float64) []byte {
 }
 
 func (s *SortedSet) removeSubkeys(member []byte, p sortKey) {
-	s.store.DeleteSubkey(collection.SubkeyName(member))
+	s.store.DeleteSubkey(s.name.Of(member))
+	s.removeFromOrder(p)
+}
+
+func (s *SortedSet) removeFromOrder(p sortKey) {
 	s.tree.Remove(p.key, p.value())
 	s.stale.changes++
 }
@@ -136,7 +140,7 @@ func (s *SortedSet) removeSubkeys(member []byte, p sortKey) {
 // subkeyScore looks up a member's score in the member index of a large set. An entry that a range deletion has left
 // behind (a stale one) counts as absent.
 func (s *SortedSet) subkeyScore(member []byte) (score float64, found bool) {
-	value, found := s.store.Subkey(collection.SubkeyName(member))
+	value, found := s.store.Subkey(s.name.Of(member))
 	if !found {
 		return 0, false
 	}

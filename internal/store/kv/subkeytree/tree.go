@@ -111,7 +111,7 @@ func first(cursors []*Cursor, down bool) *Subkey {
 type Cursor struct {
 	// from or positions has the subkeys. Without either there are none.
 	from      *Tree
-	positions *Positions
+	positions *valuePositions
 
 	span  engine.Span // the rest, which is still to be read from the tree
 	down  bool
