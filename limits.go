@@ -23,8 +23,8 @@ const (
 	MaxCommandArgs = 1 << 20
 
 	// MaxReplyBytes bounds the values that the reads of one pipeline fetch from one shard at a time: the node holds
-	// them in memory until it sends the first. A single value may be larger. Reads beyond the limit are repeated once
-	// the replies before them are sent.
+	// them in memory until it sends the first. A single value may be larger, and a small node takes less.
+	// Reads beyond the limit are repeated once the replies before them are sent.
 	MaxReplyBytes = 8 << 20
 
 	// MaxCommandBytes bounds one command, all arguments together: a value of the largest size and its key.

@@ -47,8 +47,8 @@ func New(batch router.Batch) Sequence {
 // Next returns the next stage of a client's pipeline: the calls that the router may execute at once without breaking
 // their order. It returns false once all calls have their replies. The previous stage must have its replies.
 //
-// If the replies exceed [katakv.MaxReplyBytes], the remaining calls are [router.Call.Postponed]: the caller delivers
-// the replies before them, and then sends them again. The same holds from a call that [router.Call.NeedsProbe].
+// If the replies exceed [router.MaxKeptReplyBytes], the remaining calls are [router.Call.Postponed]: the caller
+// delivers the replies before them, and then sends them again. The same holds from a call that [router.Call.NeedsProbe].
 func (s *Sequence) Next(topology *router.Topology) (stage router.Batch, more bool) {
 	if !s.begun {
 		s.begun = true
@@ -260,7 +260,7 @@ func (s *Sequence) halt() {
 }
 
 // limitReplies bounds the memory of a pipeline's replies: it adds the size of a stage's replies to the total, and ends
-// the sequence once that exceeds [katakv.MaxReplyBytes]. The remaining calls are marked as postponed, so the caller
+// the sequence once that exceeds [router.MaxKeptReplyBytes]. The remaining calls are marked as postponed, so the caller
 // delivers the replies so far and then sends those calls again. It also ends the sequence if the caller must use those
 // replies to probe its client.
 func (s *Sequence) limitReplies(stage []router.Call) {
@@ -268,7 +268,7 @@ func (s *Sequence) limitReplies(stage []router.Call) {
 		s.replyBytes += stage[i].Reply.Bytes() + stage[i].Reply.Spooled().Bytes
 	}
 	needsProbe := slices.ContainsFunc(stage, func(call router.Call) bool { return call.NeedsProbe() })
-	mustDeliver := needsProbe || s.replyBytes > katakv.MaxReplyBytes
+	mustDeliver := needsProbe || s.replyBytes > router.MaxKeptReplyBytes
 	if !mustDeliver || s.batch.Order == router.Unordered && s.torn > 0 {
 		return
 	}

@@ -11,6 +11,10 @@ import (
 // entry or answer, and postpones the others. Those are then sent again, as a group of their own. If the replies are
 // large, the caller does that instead, once it has passed them on.
 
+// MaxKeptReplyBytes is the size of a pipeline's replies from which they are passed on before its rest runs. No
+// reservation covers them until then, and each connection may have so many.
+const MaxKeptReplyBytes = 512 << 10
+
 // restOf returns a new request for the tail of a pipeline that the leader has not executed, because the earlier
 // operations filled a log entry or a response. It returns nil if there is no such tail, or if the batch's caller must
 // resend it, for example after delivering large replies.
@@ -34,7 +38,7 @@ func (r *Router) restOf(g *group, replies []command.Reply) *group {
 	for i := range replies[:done] {
 		rest.replyBytes += replies[i].Bytes()
 	}
-	if rest.replyBytes > katakv.MaxReplyBytes {
+	if rest.replyBytes > MaxKeptReplyBytes {
 		return nil
 	}
 	if r.leavesRestToProbe(g) {

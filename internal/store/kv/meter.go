@@ -42,6 +42,15 @@ func (m CommandMemory) pipelineBytes() int {
 	return min(max(pipelineBriefs*m.BriefBytes, minPipelineBytes), largeEntryBytes)
 }
 
+// answerBriefs times BriefBytes is the size from which the answer to a pipeline takes no further reply. No reservation
+// covers an answer on its way to the client's node, so a small node must keep it small.
+const answerBriefs = 8
+
+// answerBytes returns that size.
+func (m CommandMemory) answerBytes() int {
+	return min(cmp.Or(answerBriefs*m.BriefBytes, katakv.MaxReplyBytes), katakv.MaxReplyBytes)
+}
+
 // Lender has the memory for what a read holds outside the cores.
 type Lender interface {
 	// Lend raises the loan of a request to at least total bytes, and returns it. It returns less if memory is short.
@@ -79,7 +88,9 @@ type meter struct {
 // earlier commands of the request have. A command whose own exceeds most is refused with tooMuch.
 type replySize struct {
 	own, used, most int
-	tooMuch         *katakv.Error
+	// answerBytes limits own and used together, unless used is zero.
+	answerBytes int
+	tooMuch     *katakv.Error
 	// held is the memory of the current command, with the earlier replies of its transaction. mostHeld limits it.
 	// heldBefore is that of the replies to the earlier operations of the request.
 	held, heldBefore, mostHeld int
@@ -107,7 +118,7 @@ func (m *meter) begin() {
 		m.heldBefore = 0
 	}
 	m.replySize = replySize{
-		used: m.used, heldBefore: m.heldBefore,
+		used: m.used, heldBefore: m.heldBefore, answerBytes: katakv.MaxReplyBytes,
 		most: maxOperationReplyBytes, tooMuch: errTooMuch, mostHeld: MaxHeldBytes,
 	}
 	m.work = work{budget: collection.Budget{Left: removalBudget}}
@@ -121,6 +132,9 @@ func (m *meter) limitTo(memory CommandMemory, op *command.Operation, defersLongR
 	}
 	m.mostHeld, m.share = cmp.Or(memory.HeldBytes, MaxHeldBytes), memory.ShareBytes
 	m.totalBytes = memory.TotalBytes
+	if !op.Spec.HasCommands { // a participant cannot be sent again by itself
+		m.answerBytes = memory.answerBytes()
+	}
 	// HeldBytes leaves room for a second copy, which the visited values of a document do not have.
 	if op.Spec.Group == command.GroupJSON {
 		m.mostHeld = max(m.mostHeld, min(memory.TotalBytes/2, MaxHeldBytes))
@@ -281,7 +295,7 @@ func (m *meter) addToReply(n int) bool {
 	switch {
 	case m.own > m.most && !m.committed():
 		m.refuse(m.tooMuch)
-	case m.used > 0 && m.used+m.own > katakv.MaxReplyBytes:
+	case m.used > 0 && m.used+m.own > m.answerBytes:
 		m.refuse(errNoCapacity)
 	}
 	return m.refusal == nil

@@ -25,7 +25,7 @@ func (a *Answers) ReadSpooled(m *ShardState, op *command.Operation, s Spooler) c
 	if s == nil || op.Encoding == command.NoEncoding || op.MayHaveScripts() { // a script spools its own result
 		return a.Read(m, op)
 	}
-	if a.tx.meter.used > katakv.MaxReplyBytes {
+	if a.tx.meter.used > m.Memory.answerBytes() {
 		return NoCapacity()
 	}
 	s.Begin(op.Encoding)
