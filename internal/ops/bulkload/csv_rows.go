@@ -105,7 +105,7 @@ func (r *rowReader) readCell() (valid bool) {
 	}
 	length := len(r.cell)
 	for c, ok := r.peek(); ok && c != r.delimiter && c != '\r' && c != '\n'; c, ok = r.peek() {
-		r.take(c)
+		r.takeUntil(r.delimiter)
 	}
 	return !quoted || len(r.cell) == length
 }
@@ -127,8 +127,12 @@ func (r *rowReader) readQuoted() {
 		case c == '\r' || c == '\n' && previous != '\r':
 			r.position.Lines++
 		}
-		r.take(c)
 		previous = c
+		if c == '"' || c == '\r' || c == '\n' {
+			r.take(c)
+		} else {
+			r.takeUntil('"')
+		}
 	}
 }
 
@@ -148,6 +152,17 @@ func (r *rowReader) peek() (byte, bool) {
 func (r *rowReader) take(c byte) {
 	r.cell = append(r.cell, c)
 	r.discard(1)
+}
+
+// takeUntil moves the buffered bytes before a line end or the byte end into the cell.
+func (r *rowReader) takeUntil(end byte) {
+	buffered, _ := r.in.Peek(r.in.Buffered()) // cannot fail
+	n := 0
+	for n < len(buffered) && buffered[n] != end && buffered[n] != '\r' && buffered[n] != '\n' {
+		n++
+	}
+	r.cell = append(r.cell, buffered[:n]...)
+	r.discard(n)
 }
 
 // accept consumes text if the input continues with it.

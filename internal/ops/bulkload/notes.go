@@ -72,14 +72,15 @@ func (d *duplicates) add(r *record, addNote func(Note)) {
 var totalLabel = regexp.MustCompile(`(?i)^((grand |sub-?|sous-)?tota(l|ls|le|al)( general| général| geral)?|sum|` +
 	`sum(a|ma|me)|somme|gesamt(summe|ergebnis)?|ergebnis|razem|toplam|итого?|всего|合计|总计|合計|総計|합계) ?:?$`)
 
-// maxLabelBytes spares longer cells the regular expression.
+// maxLabelBytes spares longer cells the regular expression. So does a digit, which most keys have.
 const maxLabelBytes = 32
 
 // totalIn returns the label, such as "Total", that marks a CSV row as a spreadsheet's row of totals, or "". It checks
 // the first cell with text, and the cell at index key. The row must not be blank.
 func totalIn(cells []string, key int) string {
 	for _, i := range []int{slices.IndexFunc(cells, func(cell string) bool { return !isBlank(cell) }), key} {
-		if i < len(cells) && len(cells[i]) <= maxLabelBytes && totalLabel.MatchString(strings.TrimSpace(cells[i])) {
+		mayBeLabel := i < len(cells) && len(cells[i]) <= maxLabelBytes && !strings.ContainsAny(cells[i], "0123456789")
+		if mayBeLabel && totalLabel.MatchString(strings.TrimSpace(cells[i])) {
 			return cells[i]
 		}
 	}

@@ -60,7 +60,8 @@ func (f File) records(add func(*rdb.Record) error, advance func(bytes int)) erro
 			return err
 		}
 	}
-	for last := "its beginning"; ; {
+	var lastKey []byte
+	for lastDatabase := 0; ; {
 		record, err := records.Next()
 		switch {
 		case !f.AllowAOFBase && records.Info("aof-base") == "1": // known after the first call, before any write
@@ -68,10 +69,12 @@ func (f File) records(add func(*rdb.Record) error, advance func(bytes int)) erro
 		case errors.Is(err, io.EOF):
 			f.note(records.Leftover())
 			return nil
+		case err != nil && lastKey == nil:
+			return fmt.Errorf("after its beginning: %w", err)
 		case err != nil:
-			return fmt.Errorf("after %s: %w", last, err)
+			return fmt.Errorf("after key %.60q of database %d: %w", lastKey, lastDatabase, err)
 		case record.Key != nil:
-			last = fmt.Sprintf("key %.60q of database %d", record.Key, record.Database)
+			lastKey, lastDatabase = record.Key, record.Database
 		}
 		if err := add(record); err != nil {
 			return err
