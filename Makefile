@@ -29,7 +29,7 @@ ARCHS = $(subst $(COMMA), ,$(subst linux/,,$(PLATFORM)))
 # Docker's classic builder does not set TARGETARCH. Only builders that set it can build several platforms at once.
 BUILD_IMAGE = $(IMAGE) build --platform $(PLATFORM) $(if $(word 2,$(ARCHS)),,--build-arg TARGETARCH=$(ARCHS)) $(IMAGE_FLAGS)
 
-.PHONY: build release package image redis-image image-context docker-tests kubernetes check format vet lint test integration changed tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-typical bench-failover kvrocks bench-beyond bench-beyond-quick bench-steady bench-steady-quick bench-scale tools figures clean
+.PHONY: build release package image redis-image image-context docker-tests kubernetes check format vet lint test integration changed tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-typical bench-failover kvrocks bench-beyond bench-beyond-quick bench-steady bench-steady-quick bench-wide bench-scale tools figures clean
 
 ## build: one static binary a command, in bin/
 build:
@@ -197,6 +197,11 @@ bench-steady: build kvrocks
 ## bench-steady-quick: only expiring keys on one node, for a minute
 bench-steady-quick: build kvrocks
 	$(STEADY) -loads '^expiring$$' -duration 1m $(ARGS)
+
+## bench-wide: every command, HTTP, the Go client and the tools, on one node and on three, compared with Kvrocks and Redis 8.8,
+## which .ci/install installs; twenty minutes. ARGS selects, as in ARGS='-rows "^Z.*large" -rounds 3 -servers bin/katakv,/path/to/katakv'
+bench-wide: build kvrocks
+	$(GO) build -o $(BIN)/ ./bench/wide && exec $(BIN)/wide -kvrocks $(KVROCKS) -redis '$(REDIS)' $(ARGS)
 
 ## bench-scale: GET and SET on 3, 6 and 9 nodes with equal CPU quotas; needs root; five minutes.
 ## ARGS selects, as in ARGS='-rounds 5 -duration 5s -rows "GET.*plain" -nodes 3,12 -katakv /path/to/katakv'

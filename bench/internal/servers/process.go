@@ -30,7 +30,7 @@ const (
 type Process struct {
 	// Addr is that of the Redis port.
 	Addr     string
-	httpAddr string // empty for other servers than KataKV
+	HTTPAddr string // empty for other servers than KataKV
 	dir      string
 	logName  string
 
@@ -48,7 +48,7 @@ func startProcess(spec Spec, setup *Setup, variables []string, dir, logName stri
 	p := &Process{dir: dir, logName: logName, exited: make(chan struct{})}
 	p.Addr = net.JoinHostPort(loopback, strconv.Itoa(ports[0]))
 	if spec.IsKataKV() {
-		p.httpAddr = net.JoinHostPort(loopback, strconv.Itoa(ports[1]))
+		p.HTTPAddr = net.JoinHostPort(loopback, strconv.Itoa(ports[1]))
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return nil, err
@@ -59,15 +59,15 @@ func startProcess(spec Spec, setup *Setup, variables []string, dir, logName stri
 	}
 	defer log.Close()
 	args := spec.arguments(setup, dir, ports[0])
-	p.cmd = exec.Command(spec.program, args...)
+	p.cmd = exec.Command(spec.Program, args...)
 	if setup.Confined {
 		p.group, err = memgroup.Create(setup.MemoryBytes)
 		if err != nil {
 			return nil, err
 		}
-		p.cmd = p.group.Command(spec.program, args...)
+		p.cmd = p.group.Command(spec.Program, args...)
 	}
-	p.cmd.Env = spec.environment(setup, os.Environ(), append(variables, "KATAKV_HTTP_LISTEN="+p.httpAddr))
+	p.cmd.Env = spec.environment(setup, os.Environ(), append(variables, "KATAKV_HTTP_LISTEN="+p.HTTPAddr))
 	p.cmd.Stdout, p.cmd.Stderr = log, log
 	release, err := system.StartChild(p.cmd)
 	if err != nil {

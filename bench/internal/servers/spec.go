@@ -21,7 +21,7 @@ type Spec struct {
 	// Kvrocks and Redis say which server it is, if not KataKV.
 	Kvrocks, Redis bool
 
-	program  string
+	Program  string
 	settings []string // NAME=VALUE: environment variables of KataKV, or directives of the others
 }
 
@@ -38,20 +38,20 @@ func Parse(text string, peers Peers) (Spec, error) {
 	directives, kvrocks := kvrocksConfigurations[parts[0]]
 	spec := Spec{
 		Name: text, Kvrocks: kvrocks, Redis: parts[0] == "redis",
-		program: parts[0], settings: slices.Concat(directives, parts[1:]),
+		Program: parts[0], settings: slices.Concat(directives, parts[1:]),
 	}
 	switch {
 	case spec.Kvrocks:
-		spec.program = peers.Kvrocks
+		spec.Program = peers.Kvrocks
 	case spec.Redis:
-		spec.program = peers.Redis
+		spec.Program = peers.Redis
 	}
 	for _, setting := range spec.settings {
 		if !strings.Contains(setting, "=") {
 			return spec, fmt.Errorf("server %s: got the setting %q, want NAME=VALUE", text, setting)
 		}
 	}
-	if _, err := exec.LookPath(spec.program); err != nil {
+	if _, err := exec.LookPath(spec.Program); err != nil {
 		return spec, fmt.Errorf("server %s: %w", text, err)
 	}
 	return spec, nil

@@ -82,12 +82,12 @@ func sumOfSeries(metrics, name string) float64 {
 
 // metrics returns KataKV's Prometheus metrics, or nothing if they are unavailable.
 func (p *Process) metrics(ctx context.Context) string {
-	if p.httpAddr == "" {
+	if p.HTTPAddr == "" {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, metricsTimeout)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+p.httpAddr+"/metrics", nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+p.HTTPAddr+"/metrics", nil)
 	if err != nil {
 		return ""
 	}
@@ -122,6 +122,16 @@ func (p *Process) DiskBytes() (total float64, err error) {
 		if err == nil {
 			total += float64(info.Sys().(*syscall.Stat_t).Blocks * statBlockBytes)
 		}
+		return err
+	})
+	return total, err
+}
+
+// CPUTime returns the CPU time that all nodes have used so far.
+func (c Cluster) CPUTime() (total time.Duration, err error) {
+	err = c.Each(func(p *Process) error {
+		used, err := bench.ProcessorTime(system.Proc(), p.cmd.Process.Pid)
+		total += used
 		return err
 	})
 	return total, err

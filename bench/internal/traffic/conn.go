@@ -53,8 +53,8 @@ func (c *Conn) Send(commands *Pipeline) (time.Time, error) {
 	return now, err
 }
 
-// Receive consumes count replies. failure describes the first one that is or contains an error, a null or an empty
-// array. After an err the connection is unusable.
+// Receive consumes count replies. failure describes the first one that is or contains an error, or else a null or an
+// empty array. After an err the connection is unusable.
 func (c *Conn) Receive(count int) (failure string, err error) {
 	for ; count > 0; count-- {
 		line, err := c.reader.ReadSlice('\n')
@@ -69,7 +69,9 @@ func (c *Conn) Receive(count int) (failure string, err error) {
 			continue
 		}
 		if kind == '-' {
-			failure = cmp.Or(failure, string(text))
+			if failure == "" || failure == MissingData {
+				failure = string(text)
+			}
 			continue
 		}
 		length, err := strconv.Atoi(string(text))

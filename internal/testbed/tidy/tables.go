@@ -291,6 +291,8 @@ var Packages = map[string]Rule{
 	"bench/internal/beyond":   {Goroutines: true, TestHelp: true},
 	"bench/steady":            {TestHelp: true},
 	"bench/internal/steady":   {Goroutines: true, TestHelp: true},
+	"bench/wide":              {TestHelp: true},
+	"bench/internal/wide":     {Goroutines: true, TestHelp: true},
 	"bench/scale":             {TestHelp: true},
 	"bench/internal/scale":    {TestHelp: true},
 	"bench/internal/servers":  {Goroutines: true, TestHelp: true},
