@@ -88,7 +88,7 @@ func New(limits Limits) *Account {
 	a.add(&a.Jobs, limits.Jobs)
 	a.add(&a.Searches, limits.LongReads)
 	a.add(&a.Workspaces, limits.LongReads)
-	a.add(&a.turns, int(a.total.limit/turnShare))
+	a.add(&a.turns, int(a.total.limit/turnTotalShare))
 	a.add(&a.yields, int(a.total.limit))
 	a.turns.smallBytes, a.crowdedBytes = briefTurnBytes, int(a.total.limit/crowdedShare)
 	for _, b := range []*Budget{&a.Input, &a.Operations, &a.LongReads, &a.Jobs} {
@@ -128,12 +128,17 @@ func (a *Account) portion() int64 {
 	return int64(a.Attainable()-behind) / 4 * 3
 }
 
+// marginShare is the part of the total that large reservations leave unused, as a divisor. It takes what flushes, jobs
+// and garbage add between two measurements. Without it, a busy node would stay just below its limit until a burst.
+const marginShare = 6
+
 // Observe tells the account how much memory is in use, as measured. What exceeds the reservations belongs to caches,
 // scripts, indexes, other nodes' traffic, or estimates that were too low. Until the next call, that much of the total
-// is withheld from the large lanes. Each still admits one reservation, so the node slows down but does not stop.
+// is withheld from the large lanes, and so is a margin. Each still admits one reservation, so the node slows down but does
+// not stop.
 func (a *Account) Observe(usedBytes int) {
 	a.measured.Store(int64(usedBytes))
-	a.unreserved.Store(int64(usedBytes - a.Used()))
+	a.unreserved.Store(int64(usedBytes-a.Used()) + a.total.limit/marginShare)
 	a.wake()
 }
 

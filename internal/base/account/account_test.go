@@ -215,7 +215,11 @@ func TestUnreservedMemoryLimitsLargeReservations(t *testing.T) {
 		if fits(&a.Backlogs, limit) {
 			t.Error("a second large reservation fits into memory that is in use")
 		}
-		time.AfterFunc(time.Second, func() { a.Observe(7 * limit) }) // of which the first reservation explains two
+		a.Observe(6 * limit) // of which the first reservation explains two
+		if fits(&a.Backlogs, limit) {
+			t.Error("a second large reservation leaves no margin")
+		}
+		time.AfterFunc(time.Second, func() { a.Observe(5 * limit) })
 		reserve(t, &a.Backlogs, limit)
 	})
 }

@@ -12,8 +12,9 @@ const (
 	// blockedBytes replaces yieldedBytes while a command waits for elements, because its stack is then shallow.
 	blockedBytes = 10 << 10
 	// Turns get 1/turnShare of what the connections leave. The rest is for the requests in them.
-	turnShare = 3
-	// While connections of 16 KiB take less than 1/crowdedShare of the total, their turns cannot exceed that.
+	// They also get only 1/turnTotalShare of the total, because one that reads from the disk has twice its size.
+	turnShare, turnTotalShare = 3, 8
+	// While connections of 16 KiB take less than 1/crowdedShare of the total, their turns cannot exceed a third.
 	crowdedShare = 7
 	// Yielded turns leave 1/unyieldedShare of the total, so that the requests for which they wait can run. New
 	// connections leave less, 1/unconnectedShare, so that the clients which send those requests can connect.
