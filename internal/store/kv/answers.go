@@ -104,6 +104,9 @@ func (a *Answers) Read(m *ShardState, op *command.Operation) command.Reply {
 		a.tx.random = m.random
 	}
 	reply := a.tx.execute(op)
+	if TakesTooLong(&reply) { // thousands of callers may wait for memory next, each with its own Answers
+		a.tx.encoder = nil
+	}
 	if a.tx.clock.needsLater {
 		return command.ErrorReply(errLaterClock)
 	}
