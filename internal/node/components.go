@@ -116,6 +116,7 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 		Reserve: func() executor.Memory { return &laneMemory{n.Memory.Workspaces.Reserve(), n} },
 		Lock:    &sync.Mutex{}, Scripts: n.Supervisor, Accesses: n.accesses, Snapshot: n.snapshotForListings,
 		Boot: boot, Timeout: n.cfg.RequestTimeout, Subscribers: n.PubSub.Channels().Counts(), LoadTime: n.cfg.LoadTime,
+		TotalBytes: n.cfg.Account.Total,
 	})
 }
 

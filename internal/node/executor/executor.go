@@ -47,6 +47,8 @@ type Config struct {
 	Timeout time.Duration
 	// Reserve returns an empty reservation; nil: memory has no limit.
 	Reserve func() Memory
+	// TotalBytes is [kv.SandboxLimits.TotalBytes].
+	TotalBytes int
 	// Snapshot waits for a snapshot for the listings of a database. It may be nil, or return nil.
 	Snapshot func(database uint8) Snapshot
 	// Subscribers counts the receivers of the messages that scripts publish; nil: there are none.

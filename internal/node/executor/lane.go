@@ -108,6 +108,7 @@ func (l *Lane) begin() {
 		Full: l.members[0].full, Journals: topology.Map.Settings.Feed, Subscribers: l.executor.cfg.Subscribers,
 		LoadTime: l.executor.cfg.LoadTime, Scripts: l.executor.cfg.Scripts, Accesses: l.executor.cfg.Accesses,
 		Standby: topology.Map.Settings.Follow != "", Bloom: topology.Map.Settings.BloomDefaults(),
+		TotalBytes: l.executor.cfg.TotalBytes,
 	}
 	if topology.Map.Settings.PlainDatabase0 == placement.DatabaseSingle && l.members[0].Commands[0].DB != 0 {
 		limits.DatabaseZero = slot.Single

@@ -8,6 +8,8 @@ const (
 	// byteCopies is how often an argument is in memory at a time: in the client's buffer, the effects, the entry, the
 	// frames to followers, and the batches of the log and the engine.
 	byteCopies = 6
+	// secondRecordCopies is added for a long member of a sorted set, which is in two records.
+	secondRecordCopies = 4
 	// argumentBytes is for the slices that refer to an argument, and recordBytes for a pending write in the evaluator
 	// and in a memtable.
 	argumentBytes, recordBytes = 45, 180
@@ -29,8 +31,12 @@ func (op *Operation) MemoryBytes() int {
 	case op.Spec.Flags.Has(SpecReadOnly):
 		bytes += op.NumKeys() * readKeyBytes
 	}
+	hasMembers := op.Spec.Flags.Has(SpecWrite) && (op.Spec.Group == GroupSortedSet || op.Spec.Group == GroupGeo)
 	for _, arg := range op.Args {
 		bytes += byteCopies * len(arg)
+		if hasMembers && len(arg) > recordBytes {
+			bytes += secondRecordCopies * len(arg)
+		}
 	}
 	return bytes
 }

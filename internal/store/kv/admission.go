@@ -111,15 +111,25 @@ func (kw *keyWriter) mustFit(alone *katakv.Error) {
 // and the engine.
 const pendingWriteBytes, entryCopies = 150, 3
 
+// sandboxCopies is how often a write in a sandbox is in memory: three times until it is a patch, and then in the two
+// entries of its transaction.
+const sandboxCopies = 3 + 2*entryCopies
+
 // mustFitMemory refuses the current operation once its writes would get the node killed. Its arguments do not show how
 // much it overwrites, deletes or copies. Without a savepoint, an operation writes only one string.
 func (kw *keyWriter) mustFitMemory() {
-	e, total := kw.eval, kw.meter.totalBytes
+	e, total, inSandbox := kw.eval, kw.meter.totalBytes, kw.mode == modeSandbox
+	if inSandbox {
+		total = kw.sandbox.limits.TotalBytes
+	}
 	if !e.undoable || total == 0 {
 		return
 	}
 	writes, size := len(e.pending.list)-len(e.before.list), e.pending.bytes-e.before.bytes
 	needed := writes*pendingWriteBytes + entryCopies*size
+	if inSandbox { // a patch has its writes in a more compact form than a list
+		needed = sandboxCopies * size
+	}
 	if needed > total && kw.refusal == nil && !kw.meter.committed() {
 		kw.refuse(command.CheckMemory("command", needed, total))
 	}

@@ -52,7 +52,9 @@ type SandboxHost interface {
 // SandboxLimits are what the cluster allows commands.
 type SandboxLimits struct {
 	MaxValueBytes int
-	Bloom         placement.BloomDefaults
+	// TotalBytes is [CommandMemory.TotalBytes].
+	TotalBytes int
+	Bloom      placement.BloomDefaults
 	// FeatureLevel is that of the cluster.
 	FeatureLevel katakv.FeatureLevel
 	// Journals is [Settings.Journals].
