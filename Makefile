@@ -29,7 +29,7 @@ ARCHS = $(subst $(COMMA), ,$(subst linux/,,$(PLATFORM)))
 # Docker's classic builder does not set TARGETARCH. Only builders that set it can build several platforms at once.
 BUILD_IMAGE = $(IMAGE) build --platform $(PLATFORM) $(if $(word 2,$(ARCHS)),,--build-arg TARGETARCH=$(ARCHS)) $(IMAGE_FLAGS)
 
-.PHONY: build release package image redis-image image-context docker-tests kubernetes check format vet lint test integration changed tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-typical bench-failover kvrocks bench-beyond bench-beyond-quick bench-steady bench-steady-quick bench-wide bench-scale tools figures clean
+.PHONY: build release package image redis-image image-context docker-tests kubernetes check format vet lint test integration changed tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-failover kvrocks bench-beyond bench-beyond-quick bench-steady bench-steady-quick bench-wide bench-scale tools figures clean
 
 ## build: one static binary a command, in bin/
 build:
@@ -154,19 +154,11 @@ redis-suite:
 compat:
 	$(GO) -C test/compat test -count=1 -v -run '$(ONLY)' .
 
-COMMAND_BENCHMARK = $(GO) -C test/compat test -count=1 -v -timeout=0 -run TestCommandBenchmark . -args -bench-commands
-SERVERS ?= everysec,redis-server:KATAKV_SYNC=everysec
-
 ## bench-commands: redis-benchmark and BullMQ on one and three nodes, compared with one Redis 8.8, which .ci/install installs; six minutes.
-## ARGS selects, as in ARGS='-servers always,1,1x12,1@/path/to/katakv -rows ZADD -rounds 5'
+## ARGS selects, as in ARGS='-servers always,1,1x12,1@/path/to/katakv -rows ZADD -rounds 5'.
+## ARGS='-sync-delay 2ms' simulates a slow disk with strace
 bench-commands:
-	$(COMMAND_BENCHMARK) $(ARGS)
-
-## bench-typical: 27 workloads, mostly reads, on katakv redis-server, compared with Redis 8.8 with everysec; three minutes.
-## SERVERS selects, as in SERVERS=everysec,redis-server@/path/to/katakv:KATAKV_SYNC=everysec:GOMAXPROCS=16
-## ARGS='-rows SET -sync-delay 2ms' selects rows, and simulates a slow disk with strace
-bench-typical:
-	$(COMMAND_BENCHMARK) -suite typical -servers $(SERVERS) $(ARGS)
+	$(GO) -C test/compat test -count=1 -v -timeout=0 -run TestCommandBenchmark . -args -bench-commands $(ARGS)
 
 ## bench-failover: outage and lost writes in containers, compared with Redis Sentinel 8.8; needs root and .ci/install; fifteen minutes
 bench-failover:
@@ -199,7 +191,7 @@ bench-steady-quick: build kvrocks
 	$(STEADY) -loads '^expiring$$' -duration 1m $(ARGS)
 
 ## bench-wide: every command, HTTP, the Go client and the tools, on one node and on three, compared with Kvrocks and Redis 8.8,
-## which .ci/install installs; twenty minutes. ARGS selects, as in ARGS='-rows "^Z.*large" -rounds 3 -servers bin/katakv,/path/to/katakv'
+## which .ci/install installs; a quarter of an hour. ARGS selects, as in ARGS='-rows "^Z.*large" -rounds 3 -servers bin/katakv,/path/to/katakv'
 bench-wide: build kvrocks
 	$(GO) build -o $(BIN)/ ./bench/wide && exec $(BIN)/wide -kvrocks $(KVROCKS) -redis '$(REDIS)' $(ARGS)
 

@@ -26,7 +26,6 @@ var (
 	benchServers  = flag.String("servers", "always,1,always+2,3x1,3",
 		"what TestCommandBenchmark compares with the first: Redis's APPENDFSYNC[+REPLICAS], NODES[xSHARDS][@BINARY], "+
 			"or redis-server[@BINARY] for katakv redis-server; KataKV's may be followed by :VARIABLE=VALUE, repeatedly")
-	benchSuite     = flag.String("suite", "writes", "the workloads of TestCommandBenchmark: writes or typical")
 	benchScale     = flag.Float64("scale", 1, "multiplies the number of requests of TestCommandBenchmark")
 	benchSyncDelay = flag.Duration("sync-delay", 0, "simulate a slow disk: strace delays each sync of the servers")
 	benchCPU       = flag.Bool("cpu", false, "show CPU time relative to the first server, instead of throughput")
@@ -52,6 +51,7 @@ const (
 )
 
 var commandRows = []commandRow{
+	{"serial SET", 2_000, "-c 1 -r 100000 -t set", ""},
 	{"SET", 20_000, "-r 100000 -t set", ""},
 	{"GET", 30_000, "-r 100000 -t get", "-n 50000 -r 100000 -t set"},
 	{"INCR", 20_000, "-r 100000 -t incr", ""},
@@ -110,7 +110,7 @@ func sampleSince(t *testing.T, to target, before []time.Duration, perSecond floa
 	return s
 }
 
-// TestCommandBenchmark is `make bench-commands`, and with other flags `make bench-typical`.
+// TestCommandBenchmark is `make bench-commands`.
 // The servers take turns in each round, so that a drift of the machine affects them alike. It fails on error replies;
 // throughput is only reported.
 func TestCommandBenchmark(t *testing.T) {
@@ -123,18 +123,6 @@ func TestCommandBenchmark(t *testing.T) {
 		servers[i] = startBenchServer(t, name)
 	}
 	columns := fmt.Sprintf("%s |\n|%s", strings.Join(names, " | "), strings.Repeat(" --- |", len(names)+1))
-	rows := commandRows
-	var clientRows []clientRow
-	switch *benchSuite {
-	case "writes":
-	case "typical":
-		rows, clientRows = typicalRows, typicalClientRows
-		for _, to := range servers {
-			loadTypicalData(t, to)
-		}
-	default:
-		t.Fatalf("unknown -suite %q", *benchSuite)
-	}
 	compared := "Throughput"
 	if *benchCPU {
 		compared = "CPU time"
@@ -142,30 +130,19 @@ func TestCommandBenchmark(t *testing.T) {
 	fmt.Printf("%s relative to the first server: median (min to max); CPU time per operation (of the leader).\n\n", compared)
 	fmt.Println("| command |", columns)
 	table := ratioTable{ratios: make([][]float64, len(servers))}
-	for _, row := range rows {
+	for _, row := range commandRows {
 		if selected.MatchString(row.name) {
 			table.addRow(row.name, func(server int) sample { return row.measure(t, servers[server]) })
 		}
 	}
-	if name := "BullMQ, 4 workers"; *benchSuite == "writes" && selected.MatchString(name) {
+	if name := "BullMQ, 4 workers"; selected.MatchString(name) {
 		table.addRow(name, startBullMQ(t, servers))
-	}
-	for _, row := range clientRows {
-		if selected.MatchString(row.name) {
-			table.addRow(row.name, func(server int) sample { return row.measure(t, servers[server]) })
-		}
 	}
 	table.printMedians()
 }
 
 // scaled applies -scale to a number of requests.
 func scaled(requests int) int { return max(int(float64(requests)**benchScale), 1) }
-
-// clientRow is a workload that redis-benchmark cannot generate.
-type clientRow struct {
-	name    string
-	measure func(*testing.T, target) sample
-}
 
 // startBenchServer starts one entry of -servers.
 func startBenchServer(t *testing.T, name string) target {
@@ -221,13 +198,9 @@ func startLaunched(t *testing.T, command, args []string) *redisproc.Server {
 	return server
 }
 
-// benchDirectives returns the options of a redis-server. Only the suite of writes departs from Redis's defaults.
+// benchDirectives returns the options of a redis-server.
 func benchDirectives(policy string) []string {
-	args := []string{"--appendonly", "yes", "--appendfsync", policy}
-	if *benchSuite == "writes" {
-		return append(args, "--hz", "500", "--auto-aof-rewrite-percentage", "0")
-	}
-	return append(args, "--save", "3600 1 300 100 60 10000")
+	return []string{"--appendonly", "yes", "--appendfsync", policy, "--hz", "500", "--auto-aof-rewrite-percentage", "0"}
 }
 
 // startBenchRedis starts a primary and its replicas, all with an AOF. The primary does not wait for its replicas.

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"strconv"
@@ -58,6 +59,10 @@ func (c *Conn) Send(commands *Pipeline) (time.Time, error) {
 func (c *Conn) Receive(count int) (failure string, err error) {
 	for ; count > 0; count-- {
 		line, err := c.reader.ReadSlice('\n')
+		if errors.Is(err, bufio.ErrBufferFull) && line[0] == '-' { // Kvrocks repeats all arguments of an unknown command
+			line = []byte("-a very long error\r\n")
+			_, err = c.reader.ReadBytes('\n')
+		}
 		if err != nil {
 			return "", err
 		}
