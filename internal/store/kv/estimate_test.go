@@ -45,6 +45,7 @@ func TestMemoryEstimates(t *testing.T) {
 		{head: "zadd k", element: "SCORE #", overwrites: true},
 		{head: "rpush k", element: "#VALUE"},
 		{head: "hset k", element: "# VALUE"},
+		{head: "zadd k", element: "# #VALUE"},
 		{head: "mset", element: "k# VALUE"},
 	} {
 		count := elements

@@ -456,3 +456,21 @@ func TestWorkspaceKeepsFewLocalRecords(t *testing.T) {
 		t.Errorf("a member with another snapshot has joined the group: %v", err)
 	}
 }
+
+func TestWorkspaceRefusesChangesThatCannotFit(t *testing.T) {
+	const memberBytes = 1 << 20 // in two records of each sorted set
+	h := newHost(t)
+	h.ws = workspace.New(1, kv.SandboxLimits{
+		MaxValueBytes: katakv.MaxValueBytes, FeatureLevel: katakv.MaxFeatureLevel, TotalBytes: 20 * memberBytes,
+	})
+	h.do(do("zadd", "one", "1", strings.Repeat("a", memberBytes)), do("zadd", "other", "2", strings.Repeat("b", memberBytes)))
+	refused := h.execute(workspace.Member{Commands: []command.Operation{do("zunionstore", "result", "2", "one", "other")}})
+	if refused.Err == nil || refused.Err.Code != katakv.CodeTooLarge || h.ws.Bytes() > 0 {
+		t.Errorf("got the error %v, and %d changed bytes", refused.Err, h.ws.Bytes())
+	}
+	h.ws.Reset()
+	got := h.atomically(do("zunionstore", "result", "1", "one"))
+	if strings.Contains(got, "error") {
+		t.Errorf("half as much gets %s", got)
+	}
+}
