@@ -59,6 +59,7 @@ func TestReportPutsTheWorstGapFirst(t *testing.T) {
 
 // A new command fails here if its required arguments make no valid call: add it to scripts.
 func TestNoRowIsRefused(t *testing.T) {
+	require.Integration(t)
 	options := Options{
 		Servers: []string{require.Binary(t)}, Rows: "large|katakv", Dir: t.TempDir(), Prefix: "test:", Scale: 0.01, Rounds: 1,
 	}
