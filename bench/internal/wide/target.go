@@ -1,16 +1,16 @@
 package wide
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/katakv/katakv/bench/internal/servers"
 	"github.com/katakv/katakv/client"
@@ -108,23 +108,23 @@ func (t *target) time(ctx context.Context, r *row, duration time.Duration) (samp
 		return sample{}, err
 	}
 	var operations atomic.Int64
-	var clients errgroup.Group
-	began := time.Now()
-	for _, work := range workers {
-		clients.Go(func() error {
-			for {
-				done, err := work()
+	var clients sync.WaitGroup
+	failures, began := make([]error, len(workers)), time.Now()
+	for i, work := range workers {
+		clients.Go(func() {
+			for goesOn := true; goesOn; {
+				var done int
+				done, failures[i] = work()
 				operations.Add(int64(done))
-				if err != nil || r.runsOnce || time.Since(began) >= duration {
-					return err
-				}
+				goesOn = failures[i] == nil && !r.runsOnce && time.Since(began) < duration
 			}
 		})
 	}
-	err = clients.Wait()
+	clients.Wait()
 	took, total := time.Since(began), float64(operations.Load())
-	cpuAfter, cpuErr := t.cluster.CPUTime()
-	return sample{total / took.Seconds(), float64((cpuAfter - cpuBefore).Microseconds()) / total}, errors.Join(err, cpuErr)
+	cpuAfter, err := t.cluster.CPUTime()
+	cpuMicros := float64((cpuAfter - cpuBefore).Microseconds())
+	return sample{total / took.Seconds(), cpuMicros / total}, cmp.Or(cmp.Or(failures...), err)
 }
 
 // deleteAll deletes the keys by name. The range deletions of FLUSHALL would slow the next rows.
