@@ -90,6 +90,7 @@ func New(limits Limits) *Account {
 	a.add(&a.Workspaces, limits.LongReads)
 	a.add(&a.turns, int(a.total.limit/turnTotalShare))
 	a.add(&a.yields, int(a.total.limit))
+	a.turns.small.limit = a.total.limit / turnShare / smallLaneShare // brief turns have their size
 	a.turns.smallBytes, a.crowdedBytes = briefTurnBytes, int(a.total.limit/crowdedShare)
 	for _, b := range []*Budget{&a.Input, &a.Operations, &a.LongReads, &a.Jobs} {
 		b.allowsOversize = true
@@ -134,8 +135,8 @@ const marginShare = 6
 
 // Observe tells the account how much memory is in use, as measured. What exceeds the reservations belongs to caches,
 // scripts, indexes, other nodes' traffic, or estimates that were too low. Until the next call, that much of the total
-// is withheld from the large lanes, and so is a margin. Each still admits one reservation, so the node slows down but does
-// not stop.
+// is withheld from the large lanes, and so is a margin. Each still admits one reservation, so the node slows down
+// but does not stop.
 func (a *Account) Observe(usedBytes int) {
 	a.measured.Store(int64(usedBytes))
 	a.unreserved.Store(int64(usedBytes-a.Used()) + a.total.limit/marginShare)

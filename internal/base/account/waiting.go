@@ -132,7 +132,8 @@ func (l *lane) endRoundLocked(now time.Duration) {
 			isSeen[magnitude], w.reservation.place = true, l.queue[0].reservation.place
 		}
 	}
-	slices.SortStableFunc(l.queue, func(a, b *waiter) int { return cmp.Compare(a.reservation.place, b.reservation.place) })
+	byPlace := func(a, b *waiter) int { return cmp.Compare(a.reservation.place, b.reservation.place) }
+	slices.SortStableFunc(l.queue, byPlace)
 }
 
 // progressOf returns a number that rises while the queue of a lane advances.

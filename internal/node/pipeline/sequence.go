@@ -48,7 +48,8 @@ func New(batch router.Batch) Sequence {
 // their order. It returns false once all calls have their replies. The previous stage must have its replies.
 //
 // If the replies exceed [router.MaxKeptReplyBytes], the remaining calls are [router.Call.Postponed]: the caller
-// delivers the replies before them, and then sends them again. The same holds from a call that [router.Call.NeedsProbe].
+// delivers the replies before them, and then sends them again. The same holds from a call that
+// [router.Call.NeedsProbe].
 func (s *Sequence) Next(topology *router.Topology) (stage router.Batch, more bool) {
 	if !s.begun {
 		s.begun = true
