@@ -215,7 +215,7 @@ func (n *Node) buildCore(
 	cfg.CommandMemory = kv.CommandMemory{
 		HeldBytes: n.cfg.HeldBytes, ShareBytes: int(n.cfg.MemoryBytes / commandShare),
 		BriefBytes: n.cfg.Account.Reads / briefShare, Large: new(largeelements.Table),
-		TotalBytes: n.cfg.Account.Total,
+		TotalBytes: n.cfg.Account.Total, AnswerBytes: int(n.cfg.CacheBytes / answerCacheShare),
 	}
 	const unappliedShare = 4 // of the budget for operations, which counts six copies of their bytes
 	cfg.UnappliedBytes = n.cfg.Account.Operations / unappliedShare / n.cfg.Cores

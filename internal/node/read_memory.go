@@ -15,6 +15,10 @@ const (
 // commandShare is the part of [Config.MemoryBytes] for [kv.CommandMemory.ShareBytes]. Two long reads run at a time.
 const commandShare = 4
 
+// answerCacheShare is the part of the caches for [kv.CommandMemory.AnswerBytes]: half of what a warm-up loads. With
+// smaller answers, the rest of a cold pipeline would be loaded several times.
+const answerCacheShare = 16
+
 // loanFor returns the memory for a batch's reads outside the cores: that of its caller, or else the waiter's, which
 // [waiter.release] repays. A read that needs more than a loan can be goes to the core, and from there into the queue of
 // long reads.

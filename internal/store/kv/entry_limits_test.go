@@ -116,16 +116,16 @@ func TestEntriesOfPipelinesFollowTheMemory(t *testing.T) {
 
 func TestAnswersOfPipelinesFollowTheMemory(t *testing.T) {
 	const valueBytes = 20 << 10
-	for _, c := range []struct{ briefBytes, want int }{{100 << 10, 40}, {500 << 10, 200}, {8 << 20, 409}, {0, 409}} {
+	for _, c := range []struct{ answerBytes, want int }{{800 << 10, 40}, {4000 << 10, 200}, {64 << 20, 409}, {0, 409}} {
 		p := newPlace(t)
-		p.m.Memory.BriefBytes = c.briefBytes
+		p.m.Memory.AnswerBytes = c.answerBytes
 		p.do(set("k", strings.Repeat("v", valueBytes)))
 		answers, get, answered := kv.NewAnswers(p.e), do("get", "k"), 0
 		for answered < 1000 && answers.Read(p.m, &get).Err == nil {
 			answered++
 		}
 		if answered != c.want {
-			t.Errorf("brief reads of %d bytes: got %d replies in an answer, want %d", c.briefBytes, answered, c.want)
+			t.Errorf("answers of %d bytes: got %d replies, want %d", c.answerBytes, answered, c.want)
 		}
 	}
 }

@@ -23,6 +23,9 @@ type CommandMemory struct {
 	// BriefBytes is what the reads of one request may hold on a core. Larger ones wait for their turn as long reads.
 	// Zero means no limit.
 	BriefBytes int
+	// AnswerBytes, unless zero, lowers [katakv.MaxReplyBytes]. No reservation covers an answer on its way to the
+	// client's node, so a small node must keep it small.
+	AnswerBytes int
 	// Large, unless nil, knows the collections whose subkeys need memory before they are loaded.
 	Large *largeelements.Table
 	// TotalBytes, unless zero, is all that the node has for requests. It limits the writes of one operation, and
@@ -42,13 +45,8 @@ func (m CommandMemory) pipelineBytes() int {
 	return min(max(pipelineBriefs*m.BriefBytes, minPipelineBytes), largeEntryBytes)
 }
 
-// answerBriefs times BriefBytes is the size from which the answer to a pipeline takes no further reply. No reservation
-// covers an answer on its way to the client's node, so a small node must keep it small.
-const answerBriefs = 8
-
-// answerBytes returns that size.
 func (m CommandMemory) answerBytes() int {
-	return min(cmp.Or(answerBriefs*m.BriefBytes, katakv.MaxReplyBytes), katakv.MaxReplyBytes)
+	return min(cmp.Or(m.AnswerBytes, katakv.MaxReplyBytes), katakv.MaxReplyBytes)
 }
 
 // Lender has the memory for what a read holds outside the cores.
