@@ -10,6 +10,10 @@ import (
 // ParseDouble parses a number as C's strtod does. "inf" is accepted; a finite number that is out of range is refused,
 // and so is NaN.
 func ParseDouble(text []byte) (float64, bool) {
+	integer, isInteger := ParseInt(text)
+	if isInteger { // as most scores are. The conversion rounds as strtod does
+		return float64(integer), true
+	}
 	if bytes.ContainsAny(text, "xX_") {
 		x, ok := ParseLongDouble(text) // hexadecimal; Go wants an exponent there
 		if !ok {
