@@ -12,16 +12,9 @@ import (
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
-// Confirmer returns [router.Provisional.Confirm] on this node, or nil with [SyncEverySecond]. Pipelines would gain
-// nothing then, and WAITAOF would miss their provisional writes.
-func (n *Node) Confirmer() func(context.Context, *router.Provisional, kv.KeyFilter) *katakv.Error {
-	if n.cfg.Sync == SyncEverySecond {
-		return nil
-	}
-	return n.confirm
-}
-
-func (n *Node) confirm(ctx context.Context, p *router.Provisional, keys kv.KeyFilter) *katakv.Error {
+// Confirm is [router.Provisional.Confirm] on this node. With [SyncEverySecond] the writes are then in the log, but not
+// yet synced.
+func (n *Node) Confirm(ctx context.Context, p *router.Provisional, keys kv.KeyFilter) *katakv.Error {
 	return p.Confirm(keys, func(barrier router.Batch) { n.readOrRoute(ctx, &barrier) })
 }
 
@@ -33,7 +26,7 @@ func (n *Node) prepareScripts(ctx context.Context, batch *router.Batch) (found, 
 			return found, false, nil
 		}
 		isScript := func(database uint8, _ []byte) bool { return database == slot.Scripts }
-		if err := n.confirm(ctx, batch.Provisional, isScript); err != nil {
+		if err := n.Confirm(ctx, batch.Provisional, isScript); err != nil {
 			return false, false, err
 		}
 	}

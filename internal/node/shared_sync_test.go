@@ -65,7 +65,7 @@ func (s *served) restart() {
 	s.must(err)
 	s.address, s.port = listener.Addr().String(), server.New(server.Config{
 		Listener: listener, Mode: router.Forward, Backend: redisBackend{s.Node, s.Changes, s.PubSub, s.Invalidations},
-		Logger: slog.New(slog.DiscardHandler), Confirm: s.Confirmer(),
+		Logger: slog.New(slog.DiscardHandler), Confirm: s.Confirm,
 	})
 	s.port.Start()
 }

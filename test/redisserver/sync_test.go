@@ -22,10 +22,16 @@ func TestSyncEverySecond(t *testing.T) {
 		SET synced 1 => OK
 		WAITAOF 1 0 0 => 1,0
 		SET unsynced 2 => OK`)
+	const want = ":1\r\n*2\r\n$1\r\nq\r\n$3\r\njob\r\n:1\r\n*2\r\n:1\r\n:0\r\n:2\r\n+OK\r\n"
+	got := s.exchange("RPUSH q job; BLPOP q 0; INCR n; WAITAOF 1 0 0; INCR n")
+	if got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
 	s.env = append(s.env, "KATAKV_SYNC=always")
 	s.start("appendfsync everysec") // after kill -9
 	s.want(`CONFIG GET appendfsync => "always"
-		GET unsynced => "2"`)
+		GET unsynced => "2"
+		GET n => "2"`)
 }
 
 // betweenWrites has commands that end a batch, and a part of their raw replies.

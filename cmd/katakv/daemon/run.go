@@ -143,7 +143,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 			ServeHTTP: func(conn net.Conn) { httpServer.ServeTunnel(conn) }, Refusals: n.Refusals, Spool: n.Spool,
 			AwaitSync: n.AwaitSync, SyncMode: func() string { return string(n.SyncStatus().Mode) }, Clients: clients,
 			DropIndexes: n.Search.DropAll, SlotsLostFor: n.SlotsLostFor, Reclaim: func() { httpServer.Reclaim() },
-			Confirm: n.Confirmer(), FlushPeerScripts: n.FlushPeerScripts, FindPeerScript: n.FindPeerScript,
+			Confirm: n.Confirm, FlushPeerScripts: n.FlushPeerScripts, FindPeerScript: n.FindPeerScript,
 			Memory: n.Memory, MaxCommandBytes: memory.CommandBytes, MaxListedBytes: memory.ListedBytes, Pushes: pushes,
 			Search: common.search, Watches: common.watches,
 		}

@@ -54,7 +54,7 @@ func (r *request) waitAOF() {
 		r.Fail("value is out of range, must be positive")
 	default:
 		if millis, ok := parseTimeout(&r.Request, r.Args[3]); ok {
-			disks := r.server.awaitSync(millis)
+			disks := r.awaitDisk(millis)
 			r.W.ArrayHeader(2)
 			r.W.Int(disks)
 			r.W.Int(int64(monitoring.SyncedFollowers(r.Topology.Map)))
@@ -62,8 +62,14 @@ func (r *request) waitAOF() {
 	}
 }
 
-// awaitSync returns 1 once all acknowledged writes are on the local disk, or 0 after a timeout, unless that is 0.
-func (s *Server) awaitSync(timeoutMillis int64) (disks int64) {
+// awaitDisk returns 1 once all acknowledged writes, and the earlier ones of the pipeline, are on the local disk. It
+// returns 0 after a timeout, unless that is 0.
+func (r *request) awaitDisk(timeoutMillis int64) (disks int64) {
+	logged := r.logBeforeDeferredSync()
+	if !logged {
+		return 0
+	}
+	s := r.server
 	ctx := s.ctx
 	if timeoutMillis > 0 {
 		var cancel context.CancelFunc

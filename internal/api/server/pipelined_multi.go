@@ -81,7 +81,7 @@ func (c *collector) lookaheadToExec(
 			return queued, commands
 		case spec.AllowedInTransaction() && c.parser.limits.checkOperation(&op, topology) == nil:
 			commands = append(commands, op)
-		case !spec.StaysInBatch() || spec.Flags&(command.SpecRunsWhenParsed|command.SpecNoMulti) != 0:
+		case !runsWithExecReply(spec) || spec.Flags.Has(command.SpecNoMulti):
 			return nil, nil
 		}
 		queued, size = append(queued, queuedCommand{spec, args}), size+op.Bytes()+argBytes*len(args)

@@ -18,7 +18,7 @@ import (
 
 // The writes of one batch share a sync anyway. On a lone node with one shard, those of consecutive batches and control
 // commands do so too: the connection continues with provisional replies, and withholds them until it has confirmed that
-// the writes are durable. See [router.Provisional].
+// the writes are durable. See [router.Provisional]. A node that defers syncs saves the waits for its log in that way.
 
 // sharedSync is the state of a connection from the first such write until the confirmation.
 type sharedSync struct {
@@ -62,6 +62,11 @@ type syncSharer interface {
 // them.
 func (c *collector) shareSyncAround(w *workspace) {
 	if !c.syncs.mayBeginSharedSync(w.topology) || needsConfirmation(w, c.transaction, nil) {
+		return
+	}
+	// A SCAN would have to merge the unapplied writes, which costs more than a wait for the log without a sync.
+	waitingIsCheaper := w.control == scanSpec && c.server.defersSyncs()
+	if waitingIsCheaper {
 		return
 	}
 	before, itself := w.writes, mayWrite(w.control)
@@ -132,13 +137,38 @@ func needsConfirmation(w *workspace, t *transaction, open *sharedSync) bool {
 	}
 }
 
-var timeSpec, _ = command.Lookup([]byte("time"))
+var (
+	scanSpec, _    = command.Lookup([]byte("scan"))
+	timeSpec, _    = command.Lookup([]byte("time"))
+	waitAOFSpec, _ = command.Lookup([]byte("waitaof"))
+)
 
 // mayShareSync reports whether the reply to the command's EXEC can be withheld, and become an error. That would hide
 // what a command such as SELECT has done, and one such as INFO may end the shared sync in the middle of the reply.
 func (q *queuedCommand) mayShareSync() bool {
-	return q.runsOnShards() || q.spec == timeSpec ||
-		q.spec.StaysInBatch() && !q.spec.Flags.Has(command.SpecRunsWhenParsed)
+	return q.runsOnShards() || q.spec == timeSpec || runsWithExecReply(q.spec)
+}
+
+// runsWithExecReply reports whether a queued control command can run whenever the reply to its EXEC is encoded. WAITAOF
+// cannot, because it may end the shared sync.
+func runsWithExecReply(spec *command.Spec) bool {
+	return spec.StaysInBatch() && !spec.Flags.Has(command.SpecRunsWhenParsed) && spec != waitAOFSpec
+}
+
+// logBeforeDeferredSync ends the shared sync if the node defers syncs. A sync of the log would otherwise miss the
+// provisional writes, which may not have reached it yet. It returns false if their outcome is unknown.
+func (r *request) logBeforeDeferredSync() (logged bool) {
+	shared := r.output.shared
+	if shared == nil || !r.server.defersSyncs() {
+		return true
+	}
+	r.obligations.awaitSync(r.w)
+	return shared.failure == nil
+}
+
+// defersSyncs reports whether the node acknowledges writes before they are synced.
+func (s *Server) defersSyncs() bool {
+	return s.config.SyncMode != nil && s.config.SyncMode() == "everysec"
 }
 
 // confirmDocuments waits for the provisional writes that a search of an index must see.

@@ -2,6 +2,7 @@ package server_test
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -21,11 +22,13 @@ type slowLog struct {
 	*fakeBackend
 	syncs, published atomic.Int64
 	hangs            atomic.Bool
+	unconfirmed      atomic.Bool
 }
 
 func (l *slowLog) Run(ctx context.Context, batch router.Batch) {
 	if l.fakeBackend.Run(ctx, batch); batch.Provisional != nil {
 		batch.Provisional.Answers++
+		l.unconfirmed.Store(true)
 	}
 }
 
@@ -42,16 +45,20 @@ func (l *slowLog) confirm(context.Context, *router.Provisional, kv.KeyFilter) *k
 	if l.syncs.Add(1); l.hangs.Load() {
 		return katakv.Errorf(katakv.CodeUnknown, "sync")
 	}
+	l.unconfirmed.Store(false)
 	return nil
 }
 
-func connectWithSlowLog(t *testing.T) (*testClient, *slowLog) {
+func connectWithSlowLog(t *testing.T, adjust ...func(*server.Config, *slowLog)) (*testClient, *slowLog) {
 	t.Helper()
 	log := new(slowLog)
 	n := startNode(t, router.Forward, func(c *server.Config, backend *fakeBackend) {
 		log.fakeBackend, c.Backend, c.Confirm = backend, log, log.confirm
 		backend.setTopology(router.NewTopology(1, fakeMap([]string{c.Listener.Addr().String()}, 1), noLeader))
 		c.Now = func() time.Time { return time.Unix(log.syncs.Load(), 0) }
+		for _, change := range adjust {
+			change(c, log)
+		}
 	})
 	return connect(t, n.address()), log
 }
@@ -96,6 +103,52 @@ func TestSyncIsSharedOnlyIfThatSavesOne(t *testing.T) {
 		if got := log.syncs.Load() - before; got != want {
 			t.Errorf("%s: got %d shared syncs, want %d", pipeline, got, want)
 		}
+	}
+}
+
+func TestDeferredSyncsAreSharedExceptAroundSCAN(t *testing.T) {
+	c, log := connectWithSlowLog(t, func(config *server.Config, _ *slowLog) {
+		config.SyncMode = func() string { return "everysec" }
+	})
+	for pipeline, want := range map[string]int64{"SET a 1; TIME; SET a 2": 1, "SET a 1; SCAN 0; SET a 2": 0} {
+		before := log.syncs.Load()
+		c.doAll(pipeline)
+		got := log.syncs.Load() - before
+		if got != want {
+			t.Errorf("%s: got %d shared syncs, want %d", pipeline, got, want)
+		}
+	}
+}
+
+// On a node that defers syncs, WAITAOF syncs the log, which must have the pipeline's provisional writes by then.
+func TestWaitAOFCoversProvisionalWrites(t *testing.T) {
+	c, log := connectWithSlowLog(t, func(config *server.Config, log *slowLog) {
+		config.SyncMode = func() string { return "everysec" }
+		config.AwaitSync = func(context.Context) error {
+			if log.unconfirmed.Load() {
+				return errors.New("the sync misses a write")
+			}
+			return nil
+		}
+	})
+	for commands, want := range map[string]string{
+		"SET a 1; READWRITE; WAITAOF 1 0 0; SET a 2":          "+OK +OK [:1 :0] +OK",
+		"SET a 1; READWRITE; SET a 2; WAITAOF 1 0 0; SET a 3": "+OK +OK +OK [:1 :0] +OK",
+		"SET a 1; WAITAOF 1 0 0; SET a 2; READWRITE; SET a 3": "+OK [:1 :0] +OK +OK +OK",
+
+		"SET a 1; READWRITE; MULTI; SET a 2; WAITAOF 1 0 0; EXEC; SET a 3": "+OK +OK +OK +QUEUED +QUEUED [+OK [:1 :0]] +OK",
+	} {
+		before := log.syncs.Load()
+		got := c.doAll(commands)
+		if got != want || log.syncs.Load() == before {
+			t.Errorf("%s: got %s after %d shared syncs, want %s after some", commands, got, log.syncs.Load()-before, want)
+		}
+	}
+	log.hangs.Store(true)
+	got := c.doAll("SET a 1; READWRITE; SET a 2; WAITAOF 1 0 0; SET a 3")
+	const want = "-UNKNOWN sync +OK -UNKNOWN sync [:0 :0] -UNKNOWN sync"
+	if got != want {
+		t.Errorf("with a stalled log: got %s, want %s", got, want)
 	}
 }
 
