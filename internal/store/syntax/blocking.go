@@ -32,9 +32,17 @@ func (b *Blocking) AppendTimeout(dst []byte, timeout time.Duration) []byte {
 	return strconv.AppendFloat(dst, float64(ms)/1000, 'f', -1, 64)
 }
 
+// maxTimeoutSeconds is how many seconds fit into a time.Duration.
+const maxTimeoutSeconds = math.MaxInt64 / 1_000_000_000
+
 // ParseTimeout parses the timeout of a blocking command such as BLPOP, in seconds, with Redis's errors. It rounds up to
 // a millisecond, so that a tiny timeout does not become zero, which means without limit.
 func ParseTimeout(text []byte) (time.Duration, *katakv.Error) {
+	whole, isWhole := ParseInt(text)
+	isUsual := isWhole && whole >= 0 && whole < maxTimeoutSeconds
+	if isUsual { // it needs no arithmetic on big numbers
+		return time.Duration(whole) * time.Second, nil
+	}
 	seconds, ok := ParseLongDouble(text)
 	if !ok {
 		return 0, Invalidf("timeout is not a float or out of range")
@@ -42,9 +50,7 @@ func ParseTimeout(text []byte) (time.Duration, *katakv.Error) {
 	if seconds.Sign() < 0 {
 		return 0, Invalidf("timeout is negative")
 	}
-	// This many seconds fit into a time.Duration.
-	const most = math.MaxInt64 / 1_000_000_000
-	if seconds.Cmp(big.NewFloat(most)) >= 0 {
+	if seconds.Cmp(big.NewFloat(maxTimeoutSeconds)) >= 0 {
 		return 0, Invalidf("timeout is out of range")
 	}
 	ms, accuracy := seconds.Mul(seconds, big.NewFloat(1000)).Int64()
