@@ -190,8 +190,8 @@ bench-steady: build kvrocks
 bench-steady-quick: build kvrocks
 	$(STEADY) -loads '^expiring$$' -duration 1m $(ARGS)
 
-## bench-wide: every command, HTTP, the Go client and the tools, on one node and on three, compared with Kvrocks and Redis 8.8,
-## which .ci/install installs; a quarter of an hour. ARGS selects, as in ARGS='-rows "^Z.*large" -rounds 3 -servers bin/katakv,/path/to/katakv'
+## bench-wide: every command, HTTP, the Go client and the tools, on one node and on three, compared with Kvrocks, and with Redis 8.8
+## (from .ci/install) alone and as a cluster; twenty minutes. ARGS selects, as in ARGS='-rows "^Z.*large" -rounds 3 -servers bin/katakv,/path/to/katakv'
 bench-wide: build kvrocks
 	$(GO) build -o $(BIN)/ ./bench/wide && exec $(BIN)/wide -kvrocks $(KVROCKS) -redis '$(REDIS)' $(ARGS)
 

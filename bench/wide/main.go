@@ -1,5 +1,5 @@
-// Command wide compares every command of KataKV with Redis and Kvrocks. It needs Linux. `make bench-wide` runs it, and
-// package bench/internal/wide explains the rows and the columns.
+// Command wide compares every command of KataKV with Redis, a Redis Cluster and Kvrocks. It needs Linux.
+// `make bench-wide` runs it, and package bench/internal/wide explains the rows and the columns.
 package main
 
 import (
@@ -27,8 +27,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	flags := flag.NewFlagSet("wide", flag.ContinueOnError)
 	flags.SetOutput(stderr)
 	var o wide.Options
-	servers := flags.String("servers", "bin/katakv,up@bin/katakv,kvrocks,redis",
-		"`list` of katakv binaries, kvrocks and redis; up@ before a binary starts three nodes")
+	servers := flags.String("servers", "bin/katakv,up@bin/katakv,kvrocks,redis,redis-cluster",
+		"`list` of katakv binaries, kvrocks, redis and redis-cluster; up@ before a binary starts three nodes")
 	flags.StringVar(&o.Peers.Kvrocks, "kvrocks", "kvrocks", "`path` of the Kvrocks binary")
 	flags.StringVar(&o.Peers.Redis, "redis", "redis-server", "`path` of the Redis binary")
 	flags.StringVar(&o.Rows, "rows", "", "`regexp` for the rows, such as ^Z.*large")

@@ -13,12 +13,12 @@ import (
 	"github.com/katakv/katakv/internal/base/freeport"
 )
 
-// Cluster has the processes of a trial. Clients use the first.
+// Cluster has the processes of a trial. Clients use the first, or the primaries of a Redis Cluster.
 type Cluster []*Process
 
 // Setup says where servers run, and with which resources.
 type Setup struct {
-	// Nodes is the size of a KataKV cluster. Other servers run alone.
+	// Nodes is the size of a KataKV cluster. Other servers ignore it.
 	Nodes int
 	// Shards is the number of shards of a KataKV cluster; zero means the default.
 	Shards int
@@ -33,7 +33,10 @@ type Setup struct {
 // Start starts the nodes, and waits until all accept writes.
 func Start(ctx context.Context, spec Spec, setup Setup) (Cluster, error) {
 	nodes := setup.Nodes
-	if !spec.IsKataKV() {
+	switch {
+	case spec.RedisCluster:
+		nodes = 2 * RedisPrimaries
+	case !spec.IsKataKV():
 		nodes = 1
 	}
 	variables, err := nodeVariables(nodes)
@@ -50,12 +53,25 @@ func Start(ctx context.Context, spec Spec, setup Setup) (Cluster, error) {
 		}
 		c = append(c, p)
 	}
-	for _, p := range c {
-		if err := p.awaitWrites(ctx); err != nil {
-			return nil, errors.Join(p.Explain(ctx, err), c.Stop())
-		}
+	if spec.RedisCluster {
+		err = c.formRedisCluster(ctx)
+	} else {
+		err = c.awaitWrites(ctx)
+	}
+	if err != nil {
+		return nil, errors.Join(err, c.Stop())
 	}
 	return c, nil
+}
+
+func (c Cluster) awaitWrites(ctx context.Context) error {
+	for _, p := range c {
+		err := p.await(ctx, p.checkReady)
+		if err != nil {
+			return p.Explain(ctx, err)
+		}
+	}
+	return nil
 }
 
 // nodeVariables returns the environment of each node of a new cluster.

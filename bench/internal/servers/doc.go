@@ -1,4 +1,5 @@
-// Package servers starts KataKV, Kvrocks and Redis for benchmarks, and reads their use of resources. It needs Linux.
+// Package servers starts KataKV, Kvrocks, Redis and a Redis Cluster for benchmarks, and reads their use of resources.
+// It needs Linux.
 //
 // # Concurrency
 //

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/bench/internal/traffic"
+	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/freeport"
 	"github.com/katakv/katakv/internal/base/system"
 	"github.com/katakv/katakv/internal/testbed/memgroup"
@@ -31,6 +32,7 @@ type Process struct {
 	// Addr is that of the Redis port.
 	Addr     string
 	HTTPAddr string // empty for other servers than KataKV
+	busPort  int    // on which a node of a Redis Cluster listens for the others
 	dir      string
 	logName  string
 
@@ -49,6 +51,8 @@ func startProcess(spec Spec, setup *Setup, variables []string, dir, logName stri
 	p.Addr = net.JoinHostPort(loopback, strconv.Itoa(ports[0]))
 	if spec.IsKataKV() {
 		p.HTTPAddr = net.JoinHostPort(loopback, strconv.Itoa(ports[1]))
+	} else {
+		p.busPort = ports[1]
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return nil, err
@@ -58,7 +62,7 @@ func startProcess(spec Spec, setup *Setup, variables []string, dir, logName stri
 		return nil, err
 	}
 	defer log.Close()
-	args := spec.arguments(setup, dir, ports[0])
+	args := spec.arguments(setup, dir, ports[0], p.busPort)
 	p.cmd = exec.Command(spec.Program, args...)
 	if setup.Confined {
 		p.group, err = memgroup.Create(setup.MemoryBytes)
@@ -81,15 +85,12 @@ func startProcess(spec Spec, setup *Setup, variables []string, dir, logName stri
 	return p, nil
 }
 
-func (p *Process) awaitWrites(ctx context.Context) error {
+// await repeats try until it succeeds, the server exits or startTimeout has passed.
+func (p *Process) await(ctx context.Context, try func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	for {
-		err := p.tryWrite(ctx)
-		// The first election of the cluster map's shard may end later, and must not count as one during a workload.
-		if err == nil && sumOfSeries(p.metrics(ctx), leaderlessMetric) > 0 {
-			err = errors.New("a shard has no leader yet")
-		}
+		err := try(ctx)
 		if err == nil {
 			return nil
 		}
@@ -97,6 +98,16 @@ func (p *Process) awaitWrites(ctx context.Context) error {
 			return fmt.Errorf("wait for the server to start: %w", err)
 		}
 	}
+}
+
+// checkReady fails unless the server accepts writes, and all its shards have leaders.
+func (p *Process) checkReady(ctx context.Context) error {
+	err := p.tryWrite(ctx)
+	// The first election of the cluster map's shard may end later, and must not count as one during a workload.
+	if err == nil && sumOfSeries(p.metrics(ctx), leaderlessMetric) > 0 {
+		return errors.New("a shard has no leader yet")
+	}
+	return err
 }
 
 func (p *Process) tryWrite(ctx context.Context) error {
@@ -113,6 +124,16 @@ func (p *Process) tryWrite(ctx context.Context) error {
 		return errors.New(failure)
 	}
 	return err
+}
+
+// Do runs one command on a new connection.
+func (p *Process) Do(ctx context.Context, args ...any) (client.Value, error) {
+	conn, err := client.Dial(ctx, p.Addr, client.Options{})
+	if err != nil {
+		return client.Value{}, err
+	}
+	reply, err := conn.Do(ctx, args...)
+	return reply, errors.Join(err, conn.Close())
 }
 
 // Wait sleeps. It returns an error as soon as ctx ends or the server exits.

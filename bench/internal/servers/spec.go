@@ -20,6 +20,8 @@ type Spec struct {
 	Name string
 	// Kvrocks and Redis say which server it is, if not KataKV.
 	Kvrocks, Redis bool
+	// RedisCluster is set together with Redis for [RedisPrimaries] primaries with one replica each.
+	RedisCluster bool
 
 	Program  string
 	settings []string // NAME=VALUE: environment variables of KataKV, or directives of the others
@@ -31,13 +33,14 @@ type Peers struct{ Kvrocks, Redis string }
 // IsKataKV reports whether the server is a build of KataKV.
 func (s Spec) IsKataKV() bool { return !s.Kvrocks && !s.Redis }
 
-// Parse parses the path of a katakv binary, "redis", or one of the Kvrocks configurations "kvrocks", "kvrocks-workers"
-// and "kvrocks-blob". Each ":NAME=VALUE" after it adds an environment variable or a directive.
+// Parse parses the path of a katakv binary, "redis", "redis-cluster", or one of the Kvrocks configurations "kvrocks",
+// "kvrocks-workers" and "kvrocks-blob". Each ":NAME=VALUE" after it adds an environment variable or a directive.
 func Parse(text string, peers Peers) (Spec, error) {
 	parts := strings.Split(text, ":")
 	directives, kvrocks := kvrocksConfigurations[parts[0]]
+	redisCluster := parts[0] == "redis-cluster"
 	spec := Spec{
-		Name: text, Kvrocks: kvrocks, Redis: parts[0] == "redis",
+		Name: text, Kvrocks: kvrocks, Redis: parts[0] == "redis" || redisCluster, RedisCluster: redisCluster,
 		Program: parts[0], settings: slices.Concat(directives, parts[1:]),
 	}
 	switch {
@@ -58,11 +61,14 @@ func Parse(text string, peers Peers) (Spec, error) {
 }
 
 // arguments returns the command line. No server syncs each write, but a cluster does.
-func (s Spec) arguments(setup *Setup, dir string, port int) []string {
+func (s Spec) arguments(setup *Setup, dir string, port, busPort int) []string {
 	args := []string{"--bind", loopback, "--port", strconv.Itoa(port), "--dir", dir}
 	switch {
 	case s.Kvrocks:
 		args = append(args, kvrocksArguments(setup)...)
+	case s.RedisCluster:
+		args = append(args, "--save", "", "--appendonly", "yes", "--appendfsync", "always",
+			"--cluster-enabled", "yes", "--cluster-port", strconv.Itoa(busPort), "--repl-diskless-sync-delay", "0")
 	case s.Redis:
 		args = append(args, "--save", "", "--appendonly", "yes", "--appendfsync", "everysec")
 	default:

@@ -15,7 +15,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/system"
 	"github.com/katakv/katakv/internal/lab/bench"
 )
@@ -58,12 +57,8 @@ func (p *Process) Layers(ctx context.Context) float64 {
 
 // ExpiredKeys returns expired_keys of INFO, or NaN if the server does not report it.
 func (p *Process) ExpiredKeys(ctx context.Context) (float64, error) {
-	conn, err := client.Dial(ctx, p.Addr, client.Options{})
-	if err != nil {
-		return 0, err
-	}
-	info, err := conn.Do(ctx, "INFO", "stats")
-	return numberAfter(string(info.Bytes), "expired_keys:"), errors.Join(err, conn.Close())
+	info, err := p.Do(ctx, "INFO", "stats")
+	return numberAfter(string(info.Bytes), "expired_keys:"), err
 }
 
 // sumOfSeries returns the sum of a metric's series, or NaN if it has none.

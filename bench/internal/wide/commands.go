@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/katakv/katakv/bench/internal/traffic"
-	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/store/command"
 	_ "github.com/katakv/katakv/internal/store/command/catalog" // fills the table
 	"github.com/katakv/katakv/internal/testbed/commandtest"
@@ -87,12 +85,10 @@ func (u use) preparer(at place) func(context.Context, *target) ([]worker, error)
 			return nil, err
 		}
 		if strings.Contains(u.script, "$dump") {
-			var dump client.Value
-			dump, err = t.control.Do(ctx, "DUMP", at.variables()["a"])
+			at.dump, err = t.dump(ctx, at.variables()["a"])
 			if err != nil {
 				return nil, fmt.Errorf("%w: %w", errRefused, err)
 			}
-			at.dump = string(dump.Bytes)
 		}
 		workers := make([]worker, connections)
 		for i := range workers {
@@ -108,73 +104,45 @@ func (u use) preparer(at place) func(context.Context, *target) ([]worker, error)
 
 // fill writes the fixture.
 func (u use) fill(ctx context.Context, t *target, at place) error {
-	conn, err := traffic.Dial(ctx, t.cluster[0].Addr)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	keys, p := at.keys, new(traffic.Pipeline)
+	keys := at.keys
 	if !strings.Contains(u.fixture, "$a") {
 		keys = 1
 	}
 	at.batch = at.elements
+	var commands [][]string
 	for at.key = range keys {
 		at.first = 1
-		encode(p, at.commands(u.fixture))
+		commands = append(commands, at.commands(u.fixture)...)
 		if strings.Contains(u.script, "$b") {
 			at.first += at.elements / 2
-			encode(p, at.commands(strings.ReplaceAll(u.fixture, "$a", "$b")))
+			commands = append(commands, at.commands(strings.ReplaceAll(u.fixture, "$a", "$b"))...)
 		}
 	}
-	return exchange(conn, p)
+	return t.send(ctx, commands)
 }
 
 // newWorker connects to the server. The connection is closed when ctx ends.
 func (u use) newWorker(ctx context.Context, t *target, at place) (worker, error) {
-	conn, err := traffic.Dial(ctx, t.cluster[0].Addr)
+	conn, err := t.dial(ctx)
 	if err != nil {
 		return nil, err
 	}
 	random := rand.New(rand.NewPCG(uint64(at.connection), 0))
-	var pipelines [pipelinesPerConnection]traffic.Pipeline
-	for i := range pipelines {
+	var requests [pipelinesPerConnection]request
+	for i := range requests {
+		var commands [][]string
 		for range at.depth {
 			at.key, at.first = random.IntN(at.keys), 1+random.IntN(at.elements-at.batch+1)
-			encode(&pipelines[i], at.commands(u.script+"; "+at.between))
+			commands = append(commands, at.commands(u.script+"; "+at.between)...)
 		}
+		if t.spec.RedisCluster && slices.ContainsFunc(commands, lacksKey) {
+			return nil, fmt.Errorf("%w: a command without a key has no primary", errRefused)
+		}
+		requests[i] = t.newRequest(commands)
 	}
 	sent := 0
 	return func() (int, error) {
 		sent++
-		return at.depth, exchange(conn, &pipelines[sent%len(pipelines)])
+		return at.depth, conn.exchange(requests[sent%len(requests)])
 	}, nil
-}
-
-func encode(p *traffic.Pipeline, commands [][]string) {
-	for _, args := range commands {
-		p.Read(args[0], len(args)-1)
-		for _, arg := range args[1:] {
-			p.Text(arg)
-		}
-	}
-}
-
-// exchange sends a pipeline, and reads its replies meanwhile if they could fill the socket's buffers.
-func exchange(conn *traffic.Conn, p *traffic.Pipeline) error {
-	const maxUnreadCommands = 500
-	sent := make(chan error, 1)
-	send := func() {
-		_, err := conn.Send(p)
-		sent <- err
-	}
-	if p.Commands > maxUnreadCommands {
-		go send()
-	} else {
-		send()
-	}
-	failure, err := conn.Receive(p.Commands)
-	if failure != "" && failure != traffic.MissingData {
-		return fmt.Errorf("%w: %s", errRefused, failure)
-	}
-	return cmp.Or(err, <-sent)
 }

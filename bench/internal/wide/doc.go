@@ -12,10 +12,27 @@
 // command are in different shards. Each row gets new data, and the servers take turns.
 //
 // Further rows have [patterns] of several commands, HTTP, the Go client, and the tools that move data. For the tools,
-// an operation is one key of 300 bytes.
+// an operation is one key of 300 bytes. A live import reads a Redis of its own, and ends with the cutover.
 //
 // The report has the operations per second and the CPU time of the server per operation, sorted by the gap between the
-// first server and the fastest other one. A dash means that a server lacks the command or the interface.
+// first server and the fastest other one. A dash means that a server lacks the command or the interface. The CPU time
+// is that of all nodes, without the tools. A second table has the median and the worst row for each pair of servers,
+// which may be two builds of KataKV.
+//
+// # Redis Cluster
+//
+// The server "redis-cluster" is the peer of three KataKV nodes: three primaries with one replica each, all with
+// `appendfsync always`. A client divides each pipeline among the primaries by the first key of each command, and sends
+// the parts in parallel. It ends each part that may write with `WAIT 1 0` and `WAITAOF 1 1 0`. So a write counts once
+// it is synced on two servers, as in KataKV. Without the WAIT, Redis would take up to a second for each pipeline.
+//
+// The rows and their keys are the same as for other servers. The cluster has a dash where a command has keys in several
+// slots, or has none, as MULTI, KEYS and SCAN do. In the other rows it has less to do:
+//
+//   - Its clients know the primaries. Those of KataKV use the plain port of one node, which forwards to the others.
+//   - It keeps a pipeline's order only for each primary, and KataKV for all keys.
+//   - It writes two copies, and KataKV three.
+//   - Its reads may return writes that are not synced yet.
 //
 // # Concurrency
 //

@@ -50,6 +50,8 @@ type target struct {
 	spec      servers.Spec
 	cluster   servers.Cluster
 	control   *client.Conn
+	// source is the Redis of the current row, if that is a live import.
+	source servers.Cluster
 }
 
 func startTarget(ctx context.Context, o *Options, name string) (*target, error) {
@@ -93,7 +95,9 @@ func (t *target) measure(ctx context.Context, r *row, duration time.Duration) (s
 	if errors.Is(err, errRefused) && !t.spec.IsKataKV() {
 		err = nil
 	}
-	return s, errors.Join(err, t.deleteAll(ctx))
+	err = errors.Join(err, t.source.Stop(), t.deleteAll(ctx))
+	t.source = nil
+	return s, err
 }
 
 func (t *target) time(ctx context.Context, r *row, duration time.Duration) (sample, error) {
@@ -127,9 +131,22 @@ func (t *target) time(ctx context.Context, r *row, duration time.Duration) (samp
 	return sample{total / took.Seconds(), cpuMicros / total}, cmp.Or(cmp.Or(failures...), err)
 }
 
-// deleteAll deletes the keys by name. The range deletions of FLUSHALL would slow the next rows.
+// dump returns the serialized value of a key.
+func (t *target) dump(ctx context.Context, key string) (string, error) {
+	reply, err := t.entryOf(key).Do(ctx, "DUMP", key)
+	return string(reply.Bytes), err
+}
+
+// deleteAll deletes the keys by name, because the range deletions of FLUSHALL would slow the next rows. A Redis Cluster
+// has no such deletions, and refuses a DEL of keys in several slots.
 func (t *target) deleteAll(ctx context.Context) error {
 	const keysAtATime = 1000
+	if t.spec.RedisCluster {
+		return t.entries().Each(func(p *servers.Process) error {
+			_, err := p.Do(ctx, "FLUSHALL")
+			return err
+		})
+	}
 	_, _ = t.control.Do(ctx, "FT.DROPINDEX", "index") // most rows have none
 	keys, err := t.control.Do(ctx, "KEYS", "*")
 	if err != nil {

@@ -3,13 +3,18 @@ package wide
 import (
 	"context"
 	"encoding/hex"
+	"errors"
 	"fmt"
+	"iter"
 	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
+
+	"github.com/katakv/katakv/bench/internal/servers"
 )
 
 // toolKeys is the number of keys that the tools move, and toolValueBytes about the size of each.
@@ -46,16 +51,69 @@ func toolRows(o *Options) (rows []row) {
 		}
 		rows = append(rows, row{name: "katakv " + tool.name, prepare: prepare, runsOnce: true})
 	}
-	return rows
+	return append(rows, liveImportRow(o, keys))
 }
 
-// records returns a CSV file with random values.
+// liveImportRow times the copy, the comparison and the cutover of a running Redis that has no other clients.
+func liveImportRow(o *Options, keys int) row {
+	prepare := func(ctx context.Context, t *target) ([]worker, error) {
+		if !t.spec.IsKataKV() {
+			return nil, errRefused
+		}
+		dir, err := os.MkdirTemp(t.dir, "tool")
+		if err != nil {
+			return nil, err
+		}
+		t.source, err = startSource(ctx, o, dir, keys)
+		if err != nil {
+			return nil, err
+		}
+		step := "import redis://" + t.source[0].Addr + " --switch --rate 1GiB"
+		return []worker{func() (int, error) { return keys, t.runTool(ctx, dir, step) }}, nil
+	}
+	return row{name: "katakv import, live", prepare: prepare, runsOnce: true}
+}
+
+// startSource starts a Redis with the keys that `katakv load` makes of [records].
+func startSource(ctx context.Context, o *Options, dir string, keys int) (servers.Cluster, error) {
+	spec, err := servers.Parse("redis:appendonly=no", o.Peers)
+	if err != nil {
+		return nil, err
+	}
+	source, err := servers.Start(ctx, spec, servers.Setup{Volume: dir, LogDir: dir})
+	if err != nil {
+		return nil, err
+	}
+	commands := [][]string{{"FLUSHALL"}} // removes the key that has shown that the server is ready
+	for key, value := range values(o.Prefix, keys) {
+		commands = append(commands, []string{"SET", key, fmt.Sprintf(`{"id":%q,"value":%q}`, key, value)})
+	}
+	redis := &target{spec: spec, cluster: source}
+	err = redis.send(ctx, commands)
+	if err != nil {
+		return nil, errors.Join(err, source.Stop())
+	}
+	return source, nil
+}
+
+// values returns keys with random values, the same each time.
+func values(prefix string, keys int) iter.Seq2[string, string] {
+	return func(yield func(key, value string) bool) {
+		random, value := rand.NewChaCha8([32]byte{}), make([]byte, toolValueBytes/2)
+		for i := range keys {
+			_, _ = random.Read(value) // never fails
+			if !yield(prefix+strconv.Itoa(i), hex.EncodeToString(value)) {
+				return
+			}
+		}
+	}
+}
+
+// records returns a CSV file of [values].
 func records(prefix string, keys int) []byte {
-	random, value := rand.NewChaCha8([32]byte{}), make([]byte, toolValueBytes/2)
 	file := slices.Grow([]byte("id,value\n"), keys*toolValueBytes)
-	for i := range keys {
-		_, _ = random.Read(value) // never fails
-		file = append(hex.AppendEncode(fmt.Appendf(file, "%s%d,", prefix, i), value), '\n')
+	for key, value := range values(prefix, keys) {
+		file = fmt.Appendf(file, "%s,%s\n", key, value)
 	}
 	return file
 }

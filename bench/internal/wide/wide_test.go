@@ -4,10 +4,12 @@ import (
 	"io"
 	"maps"
 	"math"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/katakv/katakv/bench/internal/servers"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/testbed/require"
 )
@@ -62,9 +64,44 @@ func TestNoRowIsRefused(t *testing.T) {
 	require.Integration(t)
 	options := Options{
 		Servers: []string{require.Binary(t)}, Rows: "large|katakv", Dir: t.TempDir(), Prefix: "test:", Scale: 0.01, Rounds: 1,
+		Peers: servers.Peers{Redis: require.InstalledServer(t, "redis")},
 	}
 	err := Run(t.Context(), options, io.Discard, io.Discard)
 	if err != nil {
 		t.Error(err)
+	}
+}
+
+func TestOnlyPrimariesThatWriteAwaitTheirReplicas(t *testing.T) {
+	// The slots of b, c and a are 3300, 7365 and 15495.
+	got := byPrimary([][]string{{"SET", "a", "1"}, {"GET", "b"}, {"EVAL", "return 1", "1", "c"}, {"GET", "a"}})
+	want := [][][]string{
+		{{"GET", "b"}},
+		{{"EVAL", "return 1", "1", "c"}, {"WAIT", "1", "0"}, {"WAITAOF", "1", "1", "0"}},
+		{{"SET", "a", "1"}, {"GET", "a"}, {"WAIT", "1", "0"}, {"WAITAOF", "1", "1", "0"}},
+	}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestRedisClusterRunsTheRowsWithOneSlotPerCommand(t *testing.T) {
+	require.Integration(t)
+	options := Options{
+		Servers: []string{"redis-cluster"}, Peers: servers.Peers{Redis: require.InstalledServer(t, "redis")},
+		Rows: "^(SET|HGET|EVALSHA|RESTORE|MSET|DBSIZE), mixed", Dir: t.TempDir(), Prefix: "test:", Scale: 1, Rounds: 1,
+	}
+	var out strings.Builder
+	err := Run(t.Context(), options, &out, io.Discard)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, runs := range map[string]bool{
+		"SET": true, "HGET": true, "EVALSHA": true, "RESTORE": true, "MSET": false, "DBSIZE": false,
+	} {
+		hasDash := strings.Contains(out.String(), "| "+name+", mixed | - |")
+		if hasDash == runs {
+			t.Errorf("%s: got a dash: %t, want %t, in:\n%s", name, hasDash, !runs, &out)
+		}
 	}
 }
