@@ -2,7 +2,6 @@ package rdb
 
 import (
 	"encoding/binary"
-	"hash/crc64"
 
 	"github.com/katakv/katakv"
 )
@@ -39,14 +38,6 @@ var (
 	errFormat  = katakv.Errorf(katakv.CodeInvalid, "Bad data format")
 	errTooLong = katakv.Errorf(katakv.CodeTooLarge, "string exceeds maximum allowed size")
 )
-
-// crcPolynomial is that of Jones, 0xad93d23594c935a9, reversed.
-const crcPolynomial = 0x95ac9329ac4bc9b5
-
-var crcTable = crc64.MakeTable(crcPolynomial)
-
-// checksum is Redis's CRC-64: unlike Go's it begins with zero, and inverts nothing.
-func checksum(data []byte) uint64 { return ^crc64.Update(^uint64(0), crcTable, data) }
 
 // Seal appends the trailer to a value with its form: an RDB version and the checksum.
 func Seal(value []byte, version uint16) []byte {

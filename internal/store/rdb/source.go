@@ -1,7 +1,6 @@
 package rdb
 
 import (
-	"hash/crc64"
 	"io"
 	"slices"
 )
@@ -46,7 +45,7 @@ func (d *decoder) fill(n uint64) bool {
 func (d *decoder) updateChecksum() uint64 {
 	s := d.source
 	taken := len(s.block) - len(d.data)
-	s.checksum = ^crc64.Update(^s.checksum, crcTable, s.block[s.summed:taken])
+	s.checksum = extendChecksum(s.checksum, s.block[s.summed:taken])
 	s.summed = taken
 	return s.checksum
 }

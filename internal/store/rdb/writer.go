@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc64"
 	"io"
 	"math"
 )
@@ -156,7 +155,7 @@ func (w *Writer) flush() {
 
 func (w *Writer) write(data []byte) {
 	if w.err == nil {
-		w.sum, w.written = ^crc64.Update(^w.sum, crcTable, data), w.written+int64(len(data))
+		w.sum, w.written = extendChecksum(w.sum, data), w.written+int64(len(data))
 		_, w.err = w.out.Write(data)
 	}
 }
