@@ -81,15 +81,21 @@ const toolShare = 8
 // minToolBytes is above what the runtime takes by itself. Below that, the garbage collector would run all the time.
 const minToolBytes = 32 << 20
 
-// LimitToolHeap configures the garbage collector of a command that runs no node, if it is in a container with a memory
-// limit and the variable GOMEMLIMIT is not set.
+// LimitToolHeap configures the garbage collector of a command that runs no node, unless the variable GOMEMLIMIT is set.
+// The heap stays within the memory limit of a container. Without one it gets the headroom of a node: a tool that moves
+// data has few live bytes, and Go's default would collect them many times per second.
 func LimitToolHeap() {
+	if os.Getenv("GOMEMLIMIT") != "" {
+		return
+	}
+	memory := config.Memory{GoLimitBytes: math.MaxInt64, GoCeilingBytes: math.MaxInt64, Small: true}
 	limit := config.FindCapacity(os.DirFS("/"), "").ContainerBytes
 	hasLimit := limit > 0 && limit < math.MaxInt64/2 // control groups of version 1 have a huge number for none
-	if hasLimit && os.Getenv("GOMEMLIMIT") == "" {
-		first := max(limit/toolShare, minToolBytes)
-		limitHeap(config.Memory{GoLimitBytes: first, GoCeilingBytes: max(limit/4*3, first), Small: true})
+	if hasLimit {
+		memory.GoLimitBytes = max(limit/toolShare, minToolBytes)
+		memory.GoCeilingBytes = max(limit/4*3, memory.GoLimitBytes)
 	}
+	limitHeap(memory)
 }
 
 // runtimeBytes reads a size from the metrics of the Go runtime.
