@@ -11,10 +11,11 @@ import (
 )
 
 const (
-	// DefaultConnections keeps three nodes on one machine busy: with DefaultPipeline, 512 records are in flight.
+	// DefaultConnections keeps three nodes on one machine busy: with DefaultPipeline, 2,048 records are in flight.
 	DefaultConnections = 8
-	// DefaultPipeline fills one read buffer of the server, if records have a KiB each.
-	DefaultPipeline = 64
+	// DefaultPipeline fills one read buffer of the server, if records have 256 bytes each. Larger ones are limited by
+	// maxBatchBytes.
+	DefaultPipeline = 256
 
 	// DefaultGiveUpAfter is longer than any failover, and than the restart of a node that has much of its log to
 	// replay.

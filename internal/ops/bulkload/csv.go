@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"fmt"
 	"slices"
 	"strconv"
@@ -158,16 +159,30 @@ func (s *csvSource) parse(next row) (record, error) {
 // jsonObject encodes the cells of a CSV row as a JSON object of strings. It keeps the column order, which marshaling a
 // map would lose. fields must not be empty.
 func jsonObject(fields []field) []byte {
-	out := bytes.NewBufferString("{")
-	encoder := json.NewEncoder(out)
-	encoder.SetEscapeHTML(false)
-	endWith := func(c byte) { out.Bytes()[out.Len()-1] = c } // overwrites the encoder's newline, or the last comma
+	size := len("{")
 	for _, f := range fields {
-		_ = encoder.Encode(f.name) // encoding a string into memory cannot fail
-		endWith(':')
-		_ = encoder.Encode(f.value)
-		endWith(',')
+		size += len(f.name) + len(f.value) + len(`"":"",`)
 	}
-	endWith('}')
-	return out.Bytes()
+	out := append(make([]byte, 0, size), '{')
+	for _, f := range fields {
+		out = append(appendJSONString(out, f.name), ':')
+		out = append(appendJSONString(out, f.value), ',')
+	}
+	out[len(out)-1] = '}'
+	return out
+}
+
+// appendJSONString appends text, which is UTF-8, in quotes. It escapes what encoding/json does, except HTML. That
+// package is slow, and needed only for the line and paragraph separators of Unicode, which jsontext leaves unescaped.
+func appendJSONString(out []byte, text string) []byte {
+	hasSeparator := strings.Contains(text, "\u2028") || strings.Contains(text, "\u2029")
+	if !hasSeparator {
+		out, _ = jsontext.AppendQuote(out, text) // fails only for invalid UTF-8
+		return out
+	}
+	buffer := bytes.NewBuffer(out)
+	encoder := json.NewEncoder(buffer)
+	encoder.SetEscapeHTML(false)
+	_ = encoder.Encode(text) // encoding a string into memory cannot fail
+	return bytes.TrimSuffix(buffer.Bytes(), []byte("\n"))
 }

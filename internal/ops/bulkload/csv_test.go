@@ -237,3 +237,17 @@ func FuzzCSV(f *testing.F) {
 		}
 	})
 }
+
+func TestCellsAreQuotedAsByEncodingJSON(t *testing.T) {
+	for c := range rune(0x2100) { // beyond the separators U+2028 and U+2029
+		cell := "a" + string(c)
+		var want strings.Builder
+		encoder := json.NewEncoder(&want)
+		encoder.SetEscapeHTML(false)
+		err := encoder.Encode(map[string]string{cell: cell})
+		got := string(jsonObject([]field{{cell, cell}})) + "\n"
+		if err != nil || got != want.String() {
+			t.Errorf("%U: got %q, want %q; %v", c, got, want.String(), err)
+		}
+	}
+}

@@ -4,11 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"hash/fnv"
 	"io"
 	"sync"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/slot"
 )
 
 // batch is a list of records that one worker processes together.
@@ -153,12 +154,10 @@ func (f *distributor) finishInput(ctx context.Context, missing error) error {
 }
 
 // add appends a record, which begins at a position of the input, to a worker's batch, and sends the batch when it is
-// full. The worker is chosen by the key's hash, so that records with the same key are written in order and the last one
-// wins.
+// full. Each worker has a range of slots. So records with the same key are written in order and the last one wins, and
+// a batch goes to few shards, in large log entries.
 func (f *distributor) add(ctx context.Context, r record, at Position) error {
-	hash := fnv.New32a()
-	_, _ = hash.Write(r.key)
-	w := int(hash.Sum32() % uint32(len(f.queues)))
+	w := int(slot.Of(r.key)) * len(f.queues) / katakv.SlotCount
 	if len(f.filling[w]) == 0 {
 		f.tracker.beginBatch(w, at) // until the batch is finished, a resumed load must not start after it
 		f.filling[w] = make(batch, 0, f.config.Pipeline)
