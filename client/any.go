@@ -23,7 +23,7 @@ var alternatives = map[string]string{
 // writes or blocks, and which key routes it. A command that the table does not know is treated as a write, so that it
 // is never retried unsafely, and is sent to any node.
 func anyCall(args []any) (*call, error) {
-	k := &call{slot: noSlot, writes: true}
+	k := &call{args: make([][]byte, 0, len(args)), slot: noSlot, writes: true}
 	for i, arg := range args {
 		b, err := argument(i, arg)
 		if err != nil {

@@ -6,7 +6,9 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/ops/redisdata/keycopy"
 	"github.com/katakv/katakv/internal/ops/redisdata/keycopy/remote"
 )
@@ -24,8 +26,8 @@ func (c clusterTarget) ExactExpiry() bool { return true }
 func (c clusterTarget) Run(ctx context.Context, database int, commands [][]any) []remote.Result {
 	var batch client.Batch
 	replies := make([]*client.Result[client.Value], len(commands))
-	for i, args := range commands {
-		replies[i] = batch.Do(args...)
+	for _, i := range inSlotOrder(commands) {
+		replies[i] = batch.Do(commands[i]...)
 	}
 	// These commands are safe to repeat, so they need no request ids. An id for each key would exhaust the memory that
 	// the cluster has for request ids. Errors are taken from the individual replies.
@@ -35,6 +37,29 @@ func (c clusterTarget) Run(ctx context.Context, database int, commands [][]any) 
 		results[i].Value, results[i].Err = reply.Value()
 	}
 	return results
+}
+
+// inSlotOrder returns the indexes of commands, sorted by the slots of their keys and then by index. The client sends a
+// long pipeline in parts. In this order a part goes to few shards, which gives them large log entries.
+func inSlotOrder(commands [][]any) []int {
+	order := make([]int, len(commands))
+	for i, args := range commands {
+		order[i] = int(slotOf(routingKey(args)))*len(commands) + i
+	}
+	slices.Sort(order)
+	for i := range order {
+		order[i] %= len(commands)
+	}
+	return order
+}
+
+// slotOf returns the slot of a key, which is a string or bytes.
+func slotOf(key any) katakv.Slot {
+	if name, ok := key.(string); ok {
+		return slot.Of([]byte(name))
+	}
+	name, _ := key.([]byte)
+	return slot.Of(name)
 }
 
 func (c clusterTarget) Do(ctx context.Context, database int, args []any) error {
