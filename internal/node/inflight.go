@@ -2,9 +2,7 @@ package node
 
 import (
 	"context"
-	"math/bits"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -26,29 +24,20 @@ const inflightPatience = time.Minute
 type inflight struct {
 	memory *account.Account
 	slow   *semaphore.Weighted
-	// recentReplies is the memory of the replies to transactions over shards, by the logarithm of their reads.
-	recentReplies *[bits.UintSize]atomic.Int64
 }
 
 // inflightShare is what one batch reserves.
 type inflightShare struct {
 	memory account.Reservation
 	bytes  int
-	// replyBytes is the part of bytes for replies whose size an earlier attempt has shown.
+	// replyBytes is the part of bytes for replies whose size is guessed, or known from an earlier attempt.
 	replyBytes int
 	// slowBytes is its part of the half for slow batches; zero: it is not slow.
 	slowBytes int64
-	// expectedBytes is the part of bytes for the replies of a transaction, and recent its element of
-	// [inflight.recentReplies]. That is nil for any other batch, and without reads.
-	expectedBytes int
-	recent        *atomic.Int64
 }
 
 func newInflight(memory *account.Account) inflight {
-	return inflight{
-		memory: memory, slow: semaphore.NewWeighted(int64(memory.Operations.Limit() / 2)),
-		recentReplies: new([bits.UintSize]atomic.Int64),
-	}
+	return inflight{memory: memory, slow: semaphore.NewWeighted(int64(memory.Operations.Limit() / 2))}
 }
 
 // shareOf returns what the calls must reserve. indexed is nil without search indexes.
@@ -67,53 +56,21 @@ func (f *inflight) shareOf(calls []router.Call, indexed *dirtykeys.Filter) infli
 	return s
 }
 
-// The reads of a transaction over shards cannot be dropped and repeated. So it reserves for replies like those of
-// recent transactions with about as many reads: replyCopies of them, on the leaders, in frames and on its own node. It
-// reserves at least guessedReplyBytes for each read, up to 1/guessedShare of the budget, which limits how many run at a
-// time before the first has returned.
-const replyCopies, guessedReplyBytes, guessedShare = 3, 32 << 10, 4
+// A transaction over shards is aborted if its replies get no memory. To make that rare, it reserves guessedReplyBytes
+// for each read, up to 1/guessedShare of the budget. The estimate of each command already covers shortReplyBytes.
+const guessedReplyBytes, guessedShare, shortReplyBytes = 32 << 10, 4, 400
 
-// addExpectedReplies enlarges the share of a transaction over shards.
-func (f *inflight) addExpectedReplies(s *inflightShare, calls []router.Call) {
+// guessReplies enlarges the share of a transaction over shards.
+func (s *inflightShare) guessReplies(calls []router.Call) {
 	reads := 0
 	for i := range calls {
 		if !calls[i].Operation.Writes() {
 			reads++
 		}
 	}
-	if reads > 0 {
-		s.recent = &f.recentReplies[bits.Len(uint(reads))]
-		s.expectedBytes = max(min(reads*guessedReplyBytes, s.memory.Limit()/guessedShare), int(s.recent.Load()))
-		s.bytes += s.expectedBytes
-	}
-}
-
-// updateExpected enlarges a share if replies have turned out much larger while it has waited, and reports that.
-func (s *inflightShare) updateExpected() bool {
-	if s.recent == nil {
-		return false
-	}
-	recent := int(s.recent.Load())
-	if recent <= 2*s.expectedBytes {
-		return false
-	}
-	s.bytes, s.expectedBytes = s.bytes+recent-s.expectedBytes, recent
-	return true
-}
-
-// recordReplies adapts what later transactions expect. That rises at once, and falls by half with each of them.
-func (s *inflightShare) recordReplies(calls []router.Call) {
-	if s.recent == nil {
-		return
-	}
-	bytes := 0
-	for i := range calls {
-		bytes += replyCopies * calls[i].Reply.Bytes()
-	}
-	recent := s.recent.Load()
-	if max(bytes, int(recent)) > guessedReplyBytes { // usual transactions change no shared counter
-		s.recent.Store(max(int64(bytes), recent/2))
-	}
+	guess := min(reads*guessedReplyBytes, s.memory.Limit()/guessedShare)
+	s.bytes += guess
+	s.replyBytes += guess + len(calls)*shortReplyBytes
 }
 
 // Lend is for [router.Batch.Fragments], and does not block. A share that exceeds the budget runs alone, and holds any

@@ -83,30 +83,14 @@ func TestShareGrowsWithFragments(t *testing.T) {
 	}
 }
 
-func TestTransactionsExpectRepliesLikeRecentOnes(t *testing.T) {
-	const limit = 16 << 20
-	f := newInflight(account.New(account.Limits{Operations: limit}))
-	reads := func(count, replyBytes int) []router.Call {
-		call := router.Call{Operation: command.New("get", []byte("k")), Reply: command.BulkReply(make([]byte, replyBytes))}
-		return slices.Repeat([]router.Call{call}, count)
-	}
-	shareOf := func(count int) *inflightShare {
-		s := f.shareOf(reads(count, 0), nil)
-		f.addExpectedReplies(&s, reads(count, 0))
-		return &s
-	}
-	first, waiting, other := shareOf(8), shareOf(8), shareOf(2)
-	first.recordReplies(reads(8, limit/8))
-	if shareOf(9).bytes < limit || !waiting.updateExpected() || waiting.bytes < limit {
-		t.Errorf("after large replies, a new share has %d bytes and a waiting one %d", shareOf(9).bytes, waiting.bytes)
-	}
-	if waiting.updateExpected() || other.updateExpected() {
-		t.Error("a share grows twice, or by the replies of unlike transactions")
-	}
-	for range 10 {
-		shareOf(8).recordReplies(reads(8, 1))
-	}
-	if got := shareOf(8).bytes; got != first.bytes {
-		t.Errorf("after small replies, a share has %d bytes, want %d", got, first.bytes)
+func TestShortRepliesOfTransactionsNeedNoFurtherMemory(t *testing.T) {
+	const commands, replyBytes = 1000, 300
+	f := newInflight(account.New(account.Limits{Operations: 16 << 20}))
+	calls := slices.Repeat([]router.Call{{Operation: command.New("incr", []byte("k"))}}, commands)
+	share := f.shareOf(calls, nil)
+	share.guessReplies(calls)
+	err := f.acquire(t.Context(), &share)
+	if err != nil || share.Lend(commands*replyBytes) == 0 || share.memory.Bytes() != share.bytes {
+		t.Errorf("the share holds %d bytes, want %d: %v", share.memory.Bytes(), share.bytes, err)
 	}
 }

@@ -226,19 +226,22 @@ func (n *Node) readOrRoute(ctx context.Context, batch *router.Batch) {
 // last size, so only values that keep growing need more than one.
 const maxDroppedAttempts = 3
 
-// awaitKeptReplies is [Node.awaitReplies] for the waiter's copy of batch. It repeats reads whose replies were dropped.
+// awaitKeptReplies is [Node.awaitReplies] for the waiter's copy of batch. It repeats reads and transactions whose
+// replies were dropped.
 func (n *Node) awaitKeptReplies(ctx context.Context, w *waiter, batch *router.Batch) {
-	isRepeatable := batch.Atomic == nil && batch.Provisional == nil && !batch.Urgent && !batch.Waits() &&
-		!router.AnyWrites(batch.Calls)
+	isRepeatable := batch.MayDropReplies()
 	for attempt := 1; ; attempt++ {
 		if isRepeatable && attempt <= maxDroppedAttempts {
 			w.batch.Fragments = &w.share
 		}
 		n.awaitReplies(ctx, w)
-		if !w.batch.Dropped {
+		if !w.batch.Dropped || batch.Abandoned() {
 			return
 		}
 		w.batch = *batch
+		if batch.Atomic != nil {
+			batch.Atomic.Err = nil
+		}
 	}
 }
 
@@ -266,7 +269,7 @@ func (n *Node) awaitReplies(ctx context.Context, w *waiter) {
 	}
 	w.share = n.inflight.shareOf(w.batch.Calls, indexed)
 	if w.batch.Atomic != nil {
-		n.inflight.addExpectedReplies(&w.share, w.batch.Calls)
+		w.share.guessReplies(w.batch.Calls)
 	}
 	if ctx.Err() != nil || !n.inflight.tryAcquire(&w.share) {
 		releasePeers, err := n.awaitMemory(ctx, w)
@@ -287,7 +290,6 @@ func (n *Node) awaitReplies(ctx context.Context, w *waiter) {
 	}
 	<-w.done
 	w.ctx = nil
-	w.share.recordReplies(w.batch.Calls)
 	if w.share.bytes > w.share.memory.Limit() {
 		n.awaitCommits(w.share.memory.Limit())
 	}
@@ -311,16 +313,8 @@ func (n *Node) awaitMemory(ctx context.Context, w *waiter) (releasePeers func(),
 		return nil, ctx.Err()
 	}
 	reserveOwn := func() error { return n.inflight.acquire(ctx, &w.share) }
-	for w.share.bytes <= w.share.memory.Limit() {
-		err = reserveOwn()
-		if err != nil {
-			return nil, err
-		}
-		hasGrown := w.share.updateExpected()
-		if !hasGrown {
-			return func() {}, nil
-		}
-		n.inflight.release(&w.share)
+	if w.share.bytes <= w.share.memory.Limit() {
+		return func() {}, reserveOwn()
 	}
 	defer n.makeRoom()
 	t := n.Topology()

@@ -33,6 +33,8 @@ type attempt struct {
 	// appliedEarly is set if the other participants apply their writes without waiting for the primary's decision.
 	// followed is [Transaction.Followed].
 	appliedEarly, followed bool
+	// lacksMemory is set if the answer to a prepare was replaced by [ErrDroppedAnswer].
+	lacksMemory bool
 	// provisional is [Transaction.Provisional].
 	provisional bool
 	// steps are those that the shards have to take in this phase; see finish.go. They are sent again at retryAt.
@@ -205,6 +207,7 @@ func (a *attempt) count(replies []command.Reply) (v votes) {
 		p, reply := &a.participants[i], &replies[i]
 		answer, malformed := txn.DecodeParticipantAnswer(reply)
 		p.replies = answer.Replies
+		a.lacksMemory = a.lacksMemory || reply.Err == ErrDroppedAnswer
 		reason, rolledBack := rollback.Of(reply.Err)
 		switch {
 		case rolledBack:
@@ -446,3 +449,10 @@ var (
 // ErrLostReply is the error of a transaction that was committed, but whose replies are not known.
 var ErrLostReply = katakv.Errorf(katakv.CodeUnknown,
 	"the transaction was executed, but a leader was lost with its replies: read before you retry")
+
+// ErrDroppedAnswer stands for the answer to a prepare whose replies the node has no memory for. The participant is then
+// in doubt, so the attempt is aborted. The transaction fails with ErrNoMemory, since only its caller can wait for memory.
+var (
+	ErrDroppedAnswer = katakv.Errorf(katakv.CodeUnknown, "the answer to a prepare was dropped")
+	ErrNoMemory      = katakv.Exhaustedf("this node has no memory for the reply; nothing was changed: retry")
+)

@@ -217,8 +217,13 @@ func (c *Coordinator) decided(a *attempt, outcome txn.Outcome) {
 	case txn.Aborted:
 		a.phase = dropping
 		c.sendToOthers(a, txn.StepDrop)
-		if t := a.transaction; t != nil {
-			a.transaction = nil
+		t := a.transaction
+		a.transaction = nil
+		switch {
+		case t == nil:
+		case a.lacksMemory:
+			c.refused(t, ErrNoMemory)
+		default:
 			c.repeat(t)
 		}
 	default: // a takeover has finished the attempt, and the primary may have forgotten the decision

@@ -51,7 +51,8 @@ type Call struct {
 	KeepsMessages bool
 	// Multi is set and used by package pipeline.
 	Multi Multi
-	// JoinedBytes is the size of the replies to the fragments of the last attempt, even if they were dropped.
+	// JoinedBytes is the size of the replies to the fragments of the last attempt, even if they were dropped. The
+	// first call of a dropped transaction has the memory for all its replies.
 	JoinedBytes int
 	// ScriptReads has the undeclared keys that scripts have read, if [command.Operation.ReportsReads] is set.
 	ScriptReads *scripting.Reads

@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // fixedMemory holds so many bytes.
@@ -36,6 +37,34 @@ func TestFragmentsAreDroppedWithoutMemory(t *testing.T) {
 			wantError(t, b, 0, katakv.CodeTryAgain)
 		} else if len(call.Reply.Array) != 2 {
 			t.Errorf("got %d values, %v", len(call.Reply.Array), call.Reply.Err)
+		}
+	}
+}
+
+func TestTransactionIsAbortedWithoutMemory(t *testing.T) {
+	const valueBytes = 10_000
+	withValue := func(*command.Operation) command.Reply {
+		value := command.BulkReply(make([]byte, valueBytes))
+		answer := txn.ParticipantAnswer{Outcome: txn.ParticipantLogged, Replies: []command.Reply{value}}
+		return answer.Reply()
+	}
+	// A takeover may commit the transaction first. It must then not be repeated.
+	for decision, want := range map[txn.Outcome]katakv.Code{
+		txn.Aborted: katakv.CodeTryAgain, txn.Committed: katakv.CodeUnknown,
+	} {
+		h := newHarness(t)
+		b := h.startAtomic(&client{}, command.New("getdel", h.key(1, 0)), command.New("getdel", h.key(2, 0)))
+		b.Fragments = fixedMemory(4 * valueBytes)
+		fx := h.router.Effects()
+		fx = h.reply(&fx, withValue)
+		h.wantSteps(&fx, txn.StepAbort)
+		fx = h.reply(&fx, state(decision))
+		wantError(t, b, 1, want)
+		if len(fx.Done) != 1 || b.Dropped != (decision == txn.Aborted) {
+			t.Errorf("after decision %v: %d done, dropped %v", decision, len(fx.Done), b.Dropped)
+		}
+		if b.Dropped && b.Calls[0].JoinedBytes < 2*valueBytes {
+			t.Errorf("counted %d bytes, want at least %d", b.Calls[0].JoinedBytes, 2*valueBytes)
 		}
 	}
 }

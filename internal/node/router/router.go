@@ -75,8 +75,8 @@ type Batch struct {
 	// Loan, unless nil, is the memory for reads under leases. The caller repays it once it has charged the replies.
 	// The router does not use it.
 	Loan Loan
-	// Fragments, unless nil, is the memory for the replies of calls that are split over shards, while others are
-	// missing. No call may write then. If it is too small, the router drops replies and sets Dropped: send it again.
+	// Fragments, unless nil, is the memory for the replies of a transaction, or of reads that are split over shards,
+	// while others are missing. If it is too small, nothing is changed and the router sets Dropped: send it again.
 	Fragments kv.Lender
 	Dropped   bool
 	// Provisional, unless nil, allows provisional replies. Read must be strong then, and no call may block.

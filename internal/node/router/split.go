@@ -181,6 +181,9 @@ func (r *Router) answerCalls(g *group, replies []command.Reply) {
 		if (dated || b.Dated) && !r.versions.validate(g, p, dated, &replies[i]) && (m != nil || b.Dated) {
 			b.Calls[p.call].Torn = true
 		}
+		if b.request != nil && b.request.Transaction != nil {
+			b.holdPrepared(&replies[i])
+		}
 		if m == nil {
 			b.Calls[p.call].Reply = replies[i]
 			continue

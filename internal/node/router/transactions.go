@@ -273,6 +273,9 @@ func (r *Router) endTransaction(t *coordinator.Transaction) {
 	b := t.Caller.(*Batch)
 	t.Caller = nil
 	b.SetResult(t)
+	if t.Err == coordinator.ErrNoMemory {
+		b.Dropped, b.Calls[0].JoinedBytes = true, b.fragmentBytes
+	}
 	r.admission.answered()
 	if t.Err == nil && !t.Changed {
 		b.Journey.Record(r.now, journey.Step{Kind: journey.Committed, Node: r.cluster.self})
