@@ -23,9 +23,11 @@ func (d *driver) serve(id uint64) {
 			return
 		}
 		// A read right after the reply would find nothing, and cost a system call, so other goroutines run first. If
-		// this is the only active client, yielding would wake an idle thread instead, which costs more.
+		// this is the only active client, yielding would wake an idle thread instead, which costs more. A large command
+		// takes many reads, and must not wait for all other clients after each.
 		previous := d.server.lastAnswered.Swap(id)
-		if previous != id {
+		_, arriving := d.parser.Declared()
+		if previous != id && arriving <= idleBufferBytes {
 			runtime.Gosched()
 		}
 	}

@@ -45,16 +45,25 @@ var UnsupportedCommands = []Unsupported{
 // It looks the name up in UnsupportedCommands, in any case, where "ts.*" matches all commands of that module.
 func UnsupportedReason(name []byte) (reason string, known bool) {
 	wanted := string(syntax.Lower(nil, name[:min(len(name), maxNameBytes)]))
+	reason, known = unsupportedReasons[wanted]
 	module, _, dotted := strings.Cut(wanted, ".")
+	if !known && dotted {
+		reason, known = unsupportedReasons[module+".*"]
+	}
+	return reason, known
+}
+
+// unsupportedReasons has UnsupportedCommands by name. Clients that flood a node with unknown commands must cost no more
+// than others.
+var unsupportedReasons = func() map[string]string {
+	reasons := make(map[string]string)
 	for _, u := range UnsupportedCommands {
-		for listed := range strings.FieldsSeq(u.Names) {
-			if listed == wanted || dotted && listed == module+".*" {
-				return u.Reason, true
-			}
+		for name := range strings.FieldsSeq(u.Names) {
+			reasons[name] = u.Reason
 		}
 	}
-	return "", false
-}
+	return reasons
+}()
 
 // Lacks reports whether KataKV cannot execute the command with a full name such as "get" or "config|get", and why. The
 // survey before a migration from Redis uses it. A command may be unknown, or be in the table only to be refused.
