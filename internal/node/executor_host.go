@@ -69,6 +69,10 @@ func (h executorHost) Compute(run func(engine.Reader)) {
 	h.computing <- struct{}{}
 	defer func() { <-h.computing }()
 	m := h.backend.Load()
+	// A run reserves only afterwards. It may copy a very large element, and a flush holds one several times too.
+	if m != nil && m.engine.WritesLargeRecords() {
+		h.makeRoom()
+	}
 	if m != nil {
 		m.readLeases.reading.RLock()
 		defer m.readLeases.reading.RUnlock()

@@ -39,6 +39,9 @@ func (e *Engine) Hurry(wait func() bool) {
 	}
 }
 
+// WritesLargeRecords reports whether records that take a large part of the node's memory were flushed lately.
+func (e *Engine) WritesLargeRecords() bool { return e.writer.large.areRecent() }
+
 func layersPressure(layers int) engine.Pressure {
 	return engine.PressureOf(int64(layers-pressedLayers), blockedLayers-pressedLayers)
 }
