@@ -239,10 +239,22 @@ func (n *Node) awaitKeptReplies(ctx context.Context, w *waiter, batch *router.Ba
 			return
 		}
 		w.batch = *batch
-		if batch.Atomic != nil {
-			batch.Atomic.Err = nil
+		if batch.Atomic == nil {
+			continue
+		}
+		batch.Atomic.Err = n.checkReplyMemory(batch)
+		if batch.Atomic.Err != nil {
+			batch.Refuse(batch.Atomic.Err)
+			return
 		}
 	}
+}
+
+// checkReplyMemory returns an error if the dropped replies of a transaction could never fit.
+func (n *Node) checkReplyMemory(transaction *router.Batch) *katakv.Error {
+	const localCopies = 2 // as values, and encoded
+	replyBytes := transaction.Calls[0].JoinedBytes / router.PreparedCopies
+	return command.CheckMemory("transaction's reply", localCopies*replyBytes, n.Memory.Attainable())
 }
 
 // awaitReplies passes a batch to the router, and waits until it has its replies. The batch first reserves its memory.

@@ -34,6 +34,11 @@ func TestUses(t *testing.T) {
 		{name: "large jobs", loads: []load{
 			{script: "RPUSH jobs:# VALUE; LPOP jobs:#", connections: 8, keys: 8, rounds: 10, valueBytes: 6_000_000},
 		}},
+		{name: "transactions with large replies", loads: []load{
+			{script: "MULTI; GET m:@; EXEC", connections: 1, rounds: 20, elements: 20},
+			{script: "SET m:@ VALUE", connections: 1, elements: 20, valueBytes: 1_000_000},
+			{script: "MULTI; GET m:@; EXEC", connections: 30, rounds: 2, elements: 20},
+		}},
 		{name: "a million members", refusal: "memory", loads: []load{
 			{script: "SADD set <member:@>", connections: 1, elements: 1_000_000},
 		}},

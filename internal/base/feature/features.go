@@ -44,6 +44,8 @@ const (
 	Rollbacks katakv.FeatureLevel = 17
 	// ValueConditions lets the condition of a write compare the key's value. An older leader would reject it.
 	ValueConditions katakv.FeatureLevel = 17
+	// LimitedPrepares lets a prepare ask its leader to report only the size of large replies.
+	LimitedPrepares katakv.FeatureLevel = 17
 	// LateUnpacking keeps a collection that was written whole packed for its first changes. An older leader would draw
 	// other members when it executes a prepared participant again.
 	LateUnpacking katakv.FeatureLevel = 17

@@ -68,3 +68,28 @@ func TestTransactionIsAbortedWithoutMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestLargeRepliesNeedAReservation(t *testing.T) {
+	const replyBytes = 1 << 20
+	h := newHarness(t)
+	calls := []router.Call{{Operation: command.New("get", h.key(1, 0))}, {Operation: command.New("get", h.key(2, 0))}}
+	run := func() *router.Batch {
+		b := &router.Batch{Atomic: &router.Atomic{}, Calls: calls, Fragments: fixedMemory(replyBytes)}
+		h.router.Start(h.now, b)
+		fx := h.router.Effects()
+		h.reply(&fx, func(op *command.Operation) command.Reply {
+			if !op.LimitsReplies {
+				return logged(op)
+			}
+			answer := txn.ParticipantAnswer{Outcome: txn.ParticipantTooLarge, ReplyBytes: replyBytes}
+			return answer.Reply()
+		})
+		return b
+	}
+	if first := run(); !first.Dropped || calls[0].JoinedBytes < 2*replyBytes {
+		t.Fatalf("the first attempt: dropped %v, and counted %d bytes", first.Dropped, calls[0].JoinedBytes)
+	}
+	if second := run(); second.Dropped || second.Atomic.Err != nil || calls[1].Reply.Kind != command.ReplyOK {
+		t.Errorf("the second attempt: dropped %v, error %v", second.Dropped, second.Atomic.Err)
+	}
+}

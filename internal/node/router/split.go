@@ -181,7 +181,7 @@ func (r *Router) answerCalls(g *group, replies []command.Reply) {
 		if (dated || b.Dated) && !r.versions.validate(g, p, dated, &replies[i]) && (m != nil || b.Dated) {
 			b.Calls[p.call].Torn = true
 		}
-		if b.request != nil && b.request.Transaction != nil {
+		if b.request != nil {
 			b.holdPrepared(&replies[i])
 		}
 		if m == nil {

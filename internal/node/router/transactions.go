@@ -71,9 +71,10 @@ func (r *Router) beginTransaction(b *Batch) {
 	r.trace.received(b)
 	// The coordinator also needs the time by the clock that runs during suspend. The arrival may advance it.
 	r.transactions.boot = max(r.transactions.boot, b.Received)
+	alone := b.Atomic.Alone || b.Journey != nil || b.hasLargeReplies()
 	t := &coordinator.Transaction{
 		Watched: b.Atomic.Watched, Idempotent: b.Atomic.Idempotent, Caller: b, Followed: b.Atomic.Followed,
-		Alone: b.Atomic.Alone || b.Journey != nil, Provisional: b.Provisional != nil, Division: b.Atomic.Division,
+		Alone: alone, Provisional: b.Provisional != nil, Division: b.Atomic.Division,
 		RepeatUntil: r.now + r.deadlines.timeout, Deadline: r.now + r.deadlines.timeout, Reserved: b.Atomic.Reserved,
 	}
 	t.Commands = make([]command.Operation, 0, len(b.Calls))
@@ -151,8 +152,10 @@ func (r *Router) SendDelayed(request *coordinator.Request) {
 // clients may have given up, and retried elsewhere.
 func (r *Router) beginRequest(request *coordinator.Request) {
 	b := &Batch{request: request, Calls: make([]Call, len(request.Operations)), Received: r.transactions.boot}
+	limitsReplies := r.limitsReplies(request)
 	for i := range request.Operations {
 		b.Calls[i].Operation = request.Operations[i]
+		b.Calls[i].Operation.LimitsReplies = limitsReplies
 	}
 	if t := request.Awaited(); t != nil && len(t.Members) == 0 {
 		b.Journey = t.Caller.(*Batch).Journey
@@ -273,7 +276,7 @@ func (r *Router) endTransaction(t *coordinator.Transaction) {
 	b := t.Caller.(*Batch)
 	t.Caller = nil
 	b.SetResult(t)
-	if t.Err == coordinator.ErrNoMemory {
+	if t.Err == coordinator.ErrNoMemory && len(b.Calls) > 0 {
 		b.Dropped, b.Calls[0].JoinedBytes = true, b.fragmentBytes
 	}
 	r.admission.answered()

@@ -21,7 +21,8 @@ import (
 //
 // An operation with [Operation.NoTouch] begins with the byte noTouchMark, and a dated read with the byte dated. One
 // that reports the reads of its scripts has the byte reportsReads, and one that may use any slot of its shard the byte
-// anySlot. The byte encodedMark precedes the byte of an [Operation.Encoding]. They come in this order.
+// anySlot. The byte limitsReplies stands for [Operation.LimitsReplies], and encodedMark precedes the byte of an
+// [Operation.Encoding]. They come in this order.
 //
 // The highest bit of the database byte says that a request id follows. The next bit says that the access rules for its
 // scripts (uvarint + bytes) come before the count, and the third one that the operation is internal.
@@ -32,7 +33,7 @@ const (
 	allMarks      = requestIDMark | rulesMark | internalMark
 
 	noTouchMark, dated, reportsReads, anySlot = 0x1f, 0x1e, 0x1d, 0x1c // no database has these numbers
-	encodedMark                               = 0x1b
+	encodedMark, limitsReplies                = 0x1b, 0x1a
 )
 
 // ErrMalformed is wrapped by every decoding error of this package.
@@ -57,6 +58,9 @@ func AppendOperation(dst []byte, op *Operation) []byte {
 	}
 	if op.AnySlot {
 		dst = append(dst, anySlot)
+	}
+	if op.LimitsReplies {
+		dst = append(dst, limitsReplies)
 	}
 	if op.Encoding != NoEncoding {
 		dst = append(dst, encodedMark, byte(op.Encoding))
@@ -109,6 +113,7 @@ func DecodeUnresolved(data []byte) (op Operation, rest []byte, err error) {
 	isDated, data := takeMark(data, dated)
 	reports, data := takeMark(data, reportsReads)
 	usesAnySlot, data := takeMark(data, anySlot)
+	isLimited, data := takeMark(data, limitsReplies)
 	encoding, data := takeEncoding(data)
 	if len(data) < 2 || data[0]&^allMarks > slot.Indexes {
 		return op, nil, Malformed("operation of %d bytes", len(data))
@@ -138,7 +143,7 @@ func DecodeUnresolved(data []byte) (op Operation, rest []byte, err error) {
 			return op, nil, Malformed("argument with %d bytes left", len(data))
 		}
 	}
-	op.Args = args
+	op.Args, op.LimitsReplies = args, isLimited
 	op.DB, op.Idempotent, op.ScriptRules, op.Internal = database, idempotent, rules, marks&internalMark != 0
 	op.NoTouch, op.Dated, op.ReportsReads, op.AnySlot, op.Encoding = isNoTouch, isDated, reports, usesAnySlot, encoding
 	return op, data, nil

@@ -41,6 +41,9 @@ type Operation struct {
 	// AnySlot lets a script, transaction or command use all slots of the shard of [Operation.Slot], in one log entry.
 	// A key of another shard refuses it as a whole with [ErrLacksSlots].
 	AnySlot bool
+	// LimitsReplies is set for a prepare whose node has no memory reserved for large replies. The leader then only
+	// reports their size.
+	LimitsReplies bool
 	// Encoding lets the node that executes a read or script return a [Spooled] reply.
 	Encoding Encoding
 	// PerShard is set by KATA EACH: each shard may execute its fragment independently, without atomicity. It is not

@@ -23,6 +23,9 @@ const (
 	commitReserve = 2*katakv.SlotCount + 2*katakv.MaxRememberedReplyBytes
 	// slotReserve is the capacity that each command needs in addition, if its slot remembers a request id.
 	slotReserve = 2*katakv.MaxRequestIDBytes + 128
+	// With [command.Operation.LimitsReplies], a participant returns at most participantBriefs times
+	// [CommandMemory.BriefBytes], and shortReplyBytes for each command. Every shard of a node may do so at once.
+	participantBriefs, shortReplyBytes = 4, 128
 )
 
 // PrepareParticipant implements [txn.Shard]. It is the first phase of the two-phase commit on this shard: it prepares
@@ -135,10 +138,22 @@ func (it internodeTx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 		}
 		return txn.ParticipantAnswer{Outcome: txn.ParticipantChanged}
 	}
+	if it.exceedsReplyLimit(p) {
+		return txn.ParticipantAnswer{Outcome: txn.ParticipantTooLarge, ReplyBytes: t.meter.own}
+	}
 	// A participant that only reads is logged too. Locks in the leader's memory would be lost with the leader, and the
 	// keys could change before the other participants are prepared.
-	t.eval.participant.logPrepared(t.op, p, &logged, changed)
+	stored := *t.op
+	stored.LimitsReplies = false // it concerns only the trial
+	t.eval.participant.logPrepared(&stored, p, &logged, changed)
 	return txn.ParticipantAnswer{Outcome: txn.ParticipantLogged, Replies: replies}
+}
+
+// exceedsReplyLimit reports whether the trial of a participant has read more than it may return.
+func (it internodeTx) exceedsReplyLimit(p *txn.Participant) bool {
+	brief := it.tx.read.shard.Memory.BriefBytes
+	isLimited := it.tx.op.LimitsReplies && brief > 0
+	return isLimited && it.tx.meter.own > participantBriefs*brief+len(p.Commands)*shortReplyBytes
 }
 
 // executeParticipant executes the commands of a transaction participant, both in the trial run that prepares it and at
@@ -169,7 +184,9 @@ func (it internodeTx) executeParticipant(p *txn.Participant) (replies []command.
 		if !ok || t.write.abortedBy(&reply) {
 			return nil, true
 		}
-		replies = append(replies, reply)
+		if !it.exceedsReplyLimit(p) { // otherwise the trial continues only to learn the size
+			replies = append(replies, reply)
+		}
 	}
 	t.read.opened = false // [tx.runNested] has counted all replies
 	return replies, true

@@ -3,6 +3,7 @@ package kv_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -560,5 +561,34 @@ func TestParticipantIsAppliedAtTheLevelOfItsTrial(t *testing.T) {
 			popped = append(popped, string(member.Bulk))
 		}
 		p.want(fmt.Sprint("levels ", levels), "1000; 0", do("scard", "a"), do("srem", popped...))
+	}
+}
+
+func TestLimitedParticipantReportsLargeReplies(t *testing.T) {
+	const valueBytes = 10_000
+	p := newPlace(t)
+	p.m.Memory.BriefBytes = valueBytes
+	p.want("before", "OK", set("a", strings.Repeat("v", valueBytes)))
+	prepare := func(id uint64, reads int, isLimited bool) txn.ParticipantAnswer {
+		op := participantOf(attempt(id), "a", slices.Repeat([]command.Operation{get("a")}, reads)...).Operation()
+		op.LimitsReplies = isLimited
+		_, replies := evaluateAndApply(p, op)
+		answer, err := txn.DecodeParticipantAnswer(&replies[0])
+		if err != nil {
+			t.Fatal(err)
+		}
+		return answer
+	}
+	got := prepare(1, 10, true)
+	if got.Outcome != txn.ParticipantTooLarge || got.ReplyBytes < 10*valueBytes || len(got.Replies) > 0 {
+		t.Errorf("got outcome %d, %d bytes and %d replies", got.Outcome, got.ReplyBytes, len(got.Replies))
+	}
+	p.want("the key is not locked", "1", do("exists", "a"))
+	if got := prepare(2, 2, true); got.Outcome != txn.ParticipantLogged || len(got.Replies) != 2 {
+		t.Errorf("below the limit: got outcome %d and %d replies", got.Outcome, len(got.Replies))
+	}
+	p.step(attempt(2), "a", txn.StepAbort)
+	if got := prepare(3, 10, false); got.Outcome != txn.ParticipantLogged || len(got.Replies) != 10 {
+		t.Errorf("without a limit: got outcome %d and %d replies", got.Outcome, len(got.Replies))
 	}
 }

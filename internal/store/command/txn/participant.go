@@ -348,6 +348,8 @@ const (
 	// ParticipantRefused means that the prepare came too late: the transaction has already been aborted, by its
 	// coordinator or by a node that took it over.
 	ParticipantRefused
+	// ParticipantTooLarge means that the replies exceed what a prepare with [command.Operation.LimitsReplies] may return.
+	ParticipantTooLarge
 )
 
 // FlushRank is a bit of [Participant.Repeats] that puts a transaction ahead of all without it. Flushes have it.
@@ -365,13 +367,18 @@ type ParticipantAnswer struct {
 	// ends soon, so it is no reason to give up.
 	Priority    uint64
 	HasPriority bool
+	// ReplyBytes is the size of the replies for ParticipantTooLarge.
+	ReplyBytes int
 }
 
 // Reply encodes the answer for the coordinator, as an array that begins with the outcome. The replies of the commands
-// follow or, for a lock conflict, the database, the locked key and optionally the lock holder's priority.
-// [DecodeParticipantAnswer] is the inverse.
+// follow or, for a lock conflict, the database, the locked key and optionally the lock holder's priority. Replies
+// that are too large are replaced by their size. [DecodeParticipantAnswer] is the inverse.
 func (a *ParticipantAnswer) Reply() command.Reply {
 	rest := a.Replies
+	if a.Outcome == ParticipantTooLarge {
+		rest = []command.Reply{command.IntReply(int64(a.ReplyBytes))}
+	}
 	if a.Outcome == ParticipantConflict && (len(a.Key) > 0 || a.HasPriority) {
 		rest = []command.Reply{command.IntReply(int64(a.DB)), command.BulkReply(a.Key)}
 		if a.HasPriority {
@@ -388,10 +395,13 @@ func (a *ParticipantAnswer) Reply() command.Reply {
 // rolled it back, the reply is a [command.ReplyError]: check for that first.
 func DecodeParticipantAnswer(r *command.Reply) (ParticipantAnswer, error) {
 	if r.Kind != command.ReplyArray || len(r.Array) == 0 || r.Array[0].Kind != command.ReplyInt ||
-		r.Array[0].Int < int64(ParticipantLogged) || r.Array[0].Int > int64(ParticipantRefused) {
+		r.Array[0].Int < int64(ParticipantLogged) || r.Array[0].Int > int64(ParticipantTooLarge) {
 		return ParticipantAnswer{}, command.Malformed("reply of kind %d is no answer to a prepare", r.Kind)
 	}
 	outcome, rest := ParticipantOutcome(r.Array[0].Int), r.Array[1:]
+	if outcome == ParticipantTooLarge && len(rest) == 1 {
+		return ParticipantAnswer{Outcome: outcome, ReplyBytes: int(rest[0].Int)}, nil
+	}
 	if outcome == ParticipantConflict && len(rest) >= 2 {
 		answer := ParticipantAnswer{Outcome: outcome, DB: uint8(rest[0].Int), Key: rest[1].Bulk}
 		if len(rest) > 2 {
