@@ -76,7 +76,8 @@ func liveImportRow(o *Options, keys int) row {
 
 // startSource starts a Redis with the keys that `katakv load` makes of [records].
 func startSource(ctx context.Context, o *Options, dir string, keys int) (servers.Cluster, error) {
-	spec, err := servers.Parse("redis:appendonly=no", o.Peers)
+	// By default, Redis answers a new replica only after five seconds, however few keys it has.
+	spec, err := servers.Parse("redis:appendonly=no:repl-diskless-sync-delay=0", o.Peers)
 	if err != nil {
 		return nil, err
 	}
