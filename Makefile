@@ -29,7 +29,7 @@ ARCHS = $(subst $(COMMA), ,$(subst linux/,,$(PLATFORM)))
 # Docker's classic builder does not set TARGETARCH. Only builders that set it can build several platforms at once.
 BUILD_IMAGE = $(IMAGE) build --platform $(PLATFORM) $(if $(word 2,$(ARCHS)),,--build-arg TARGETARCH=$(ARCHS)) $(IMAGE_FLAGS)
 
-.PHONY: build release package image redis-image image-context docker-tests kubernetes check format vet lint test integration changed tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-failover kvrocks bench-beyond bench-beyond-quick bench-steady bench-steady-quick bench-wide bench-scale tools figures clean
+.PHONY: build release package image redis-image image-context docker-tests kubernetes check format vet lint test integration changed tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-failover kvrocks bench-beyond bench-beyond-quick bench-steady bench-steady-quick bench-wide pgo bench-scale tools figures clean
 
 ## build: one static binary a command, in bin/
 build:
@@ -194,6 +194,12 @@ bench-steady-quick: build kvrocks
 ## (from .ci/install) alone and as a cluster; twenty minutes. ARGS selects, as in ARGS='-rows "^Z.*large" -rounds 3 -servers bin/katakv,/path/to/katakv'
 bench-wide: build kvrocks
 	$(GO) build -o $(BIN)/ ./bench/wide && exec $(BIN)/wide -kvrocks $(KVROCKS) -redis '$(REDIS)' $(ARGS)
+
+## pgo: records the CPU profile by which the compiler optimizes katakv; three minutes. Repeat it before a release
+pgo: build
+	rm -rf $(BIN)/profiles && mkdir -p $(BIN)/profiles
+	$(GO) run ./bench/wide -servers bin/katakv,up@bin/katakv -rows 'small|HTTP|client' -duration 100ms -profiles $(BIN)/profiles
+	$(GO) tool pprof -proto -output cmd/katakv/default.pgo bin/katakv $(BIN)/profiles/*.prof
 
 ## bench-scale: GET and SET on 3, 6 and 9 nodes with equal CPU quotas; needs root; five minutes.
 ## ARGS selects, as in ARGS='-rounds 5 -duration 5s -rows "GET.*plain" -nodes 3,12 -katakv /path/to/katakv'

@@ -34,6 +34,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	flags.StringVar(&o.Rows, "rows", "", "`regexp` for the rows, such as ^Z.*large")
 	flags.StringVar(&o.Dir, "dir", ".", "`directory` on the disk to measure")
 	flags.StringVar(&o.Prefix, "prefix", "key:", "`text` at the start of all keys")
+	flags.StringVar(&o.Profiles, "profiles", "", "`directory` for CPU profiles of KataKV")
 	flags.Float64Var(&o.Scale, "scale", 1, "`factor` for the sizes of the inputs")
 	flags.DurationVar(&o.Duration, "duration", 200*time.Millisecond, "time for each row and server")
 	flags.IntVar(&o.Rounds, "rounds", 1, "repetitions")

@@ -36,5 +36,5 @@
 //
 // # Concurrency
 //
-// [Run] blocks. A measurement has one goroutine for each connection.
+// [Run] blocks. A measurement has one goroutine for each connection, and so has each server that is profiled.
 package wide

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/katakv/katakv/bench/internal/servers"
 )
 
@@ -27,6 +29,8 @@ type Options struct {
 	// Duration is the time for one row on one server, which is measured so often as Rounds says.
 	Duration time.Duration
 	Rounds   int
+	// Profiles, unless empty, is a directory for CPU profiles of KataKV.
+	Profiles string
 }
 
 // Run runs the benchmark. It prints each row to progress, and the report to out at the end. A failed row does not stop
@@ -45,6 +49,13 @@ func Run(ctx context.Context, options Options, out, progress io.Writer) (err err
 		defer func() { err = errors.Join(err, t.stop()) }()
 		targets = append(targets, t)
 	}
+	profiling, stopProfiling := context.WithCancel(ctx)
+	var profilers errgroup.Group
+	for _, t := range targets {
+		if options.Profiles != "" && t.spec.IsKataKV() {
+			profilers.Go(func() error { return t.saveProfiles(profiling, options.Profiles) })
+		}
+	}
 	var results []result
 	var failures []error
 	for i := 0; i < len(rows) && ctx.Err() == nil; i++ {
@@ -52,8 +63,9 @@ func Run(ctx context.Context, options Options, out, progress io.Writer) (err err
 		results, failures = append(results, r), append(failures, err)
 		_, _ = io.WriteString(progress, r.line())
 	}
+	stopProfiling()
 	_, err = io.WriteString(out, report(options.Servers, results))
-	return errors.Join(append(failures, err, ctx.Err())...)
+	return errors.Join(append(failures, err, profilers.Wait(), ctx.Err())...)
 }
 
 func (o *Options) rows() ([]row, error) {

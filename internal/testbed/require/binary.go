@@ -51,7 +51,7 @@ func findOrBuild(dir string) (string, error) {
 	}
 	path := filepath.Join(dir, "katakv")
 	// Omitting DWARF shortens the link. Stack traces and profiles do not need it.
-	build := exec.Command("go", "build", "-ldflags=-w", "-o", path, "github.com/katakv/katakv/cmd/katakv")
+	build := exec.Command("go", "build", "-pgo=off", "-ldflags=-w", "-o", path, "github.com/katakv/katakv/cmd/katakv")
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build katakv: %w\n%s", err, out)
 	}
