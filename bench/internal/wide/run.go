@@ -7,9 +7,8 @@ import (
 	"io"
 	"regexp"
 	"slices"
+	"sync"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/katakv/katakv/bench/internal/servers"
 )
@@ -50,10 +49,11 @@ func Run(ctx context.Context, options Options, out, progress io.Writer) (err err
 		targets = append(targets, t)
 	}
 	profiling, stopProfiling := context.WithCancel(ctx)
-	var profilers errgroup.Group
-	for _, t := range targets {
+	var profilers sync.WaitGroup
+	profileErrors := make([]error, len(targets))
+	for i, t := range targets {
 		if options.Profiles != "" && t.spec.IsKataKV() {
-			profilers.Go(func() error { return t.saveProfiles(profiling, options.Profiles) })
+			profilers.Go(func() { profileErrors[i] = t.saveProfiles(profiling, options.Profiles) })
 		}
 	}
 	var results []result
@@ -64,8 +64,9 @@ func Run(ctx context.Context, options Options, out, progress io.Writer) (err err
 		_, _ = io.WriteString(progress, r.line())
 	}
 	stopProfiling()
+	profilers.Wait()
 	_, err = io.WriteString(out, report(options.Servers, results))
-	return errors.Join(append(failures, err, profilers.Wait(), ctx.Err())...)
+	return errors.Join(append(failures, err, errors.Join(profileErrors...), ctx.Err())...)
 }
 
 func (o *Options) rows() ([]row, error) {

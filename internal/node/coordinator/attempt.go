@@ -451,7 +451,7 @@ var ErrLostReply = katakv.Errorf(katakv.CodeUnknown,
 	"the transaction was executed, but a leader was lost with its replies: read before you retry")
 
 // ErrDroppedAnswer stands for the answer to a prepare whose replies the node has no memory for. The participant is then
-// in doubt, so the attempt is aborted. The transaction fails with ErrNoMemory, since only its caller can wait for memory.
+// in doubt, so the attempt is aborted. The transaction fails with ErrNoMemory: only its caller can wait for memory.
 var (
 	ErrDroppedAnswer = katakv.Errorf(katakv.CodeUnknown, "the answer to a prepare was dropped")
 	ErrNoMemory      = katakv.Exhaustedf("this node has no memory for the reply; nothing was changed: retry")

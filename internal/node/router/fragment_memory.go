@@ -7,7 +7,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
-// PreparedCopies is how often the replies of a transaction are in memory: on the leaders, in frames and on its own node.
+// PreparedCopies is how often the replies of a transaction are in memory: on leaders, in frames and on its node.
 const PreparedCopies = 3
 
 // MayDropReplies reports whether a batch may have [Batch.Fragments]. A transaction with a request id has only short
@@ -53,7 +53,7 @@ func payerOf(request *coordinator.Request) *Batch {
 // hasLargeReplies reports whether a transaction has reserved for the replies that an earlier attempt has dropped.
 func (b *Batch) hasLargeReplies() bool { return len(b.Calls) > 0 && b.Calls[0].JoinedBytes > 0 }
 
-// limitsReplies reports whether leaders should withhold large replies to a request, because nothing is reserved for them.
+// limitsReplies reports whether leaders should withhold large replies to a request, which have no reservation.
 func (r *Router) limitsReplies(request *coordinator.Request) bool {
 	client := payerOf(request)
 	return client != nil && !client.hasLargeReplies() && r.cluster.topology.Map.FeatureLevel >= feature.LimitedPrepares

@@ -348,7 +348,7 @@ const (
 	// ParticipantRefused means that the prepare came too late: the transaction has already been aborted, by its
 	// coordinator or by a node that took it over.
 	ParticipantRefused
-	// ParticipantTooLarge means that the replies exceed what a prepare with [command.Operation.LimitsReplies] may return.
+	// ParticipantTooLarge means that the replies exceed what [command.Operation.LimitsReplies] allows.
 	ParticipantTooLarge
 )
 
