@@ -57,6 +57,7 @@ type release struct {
 	budget   policy.PodDisruptionBudget
 	policy   networking.NetworkPolicy
 	job      batch.Job
+	levelJob batch.Job
 	cli      apps.Deployment
 	test     core.Pod
 	monitor  operator.ServiceMonitor
@@ -68,6 +69,12 @@ type release struct {
 
 // render renders the chart as the release "db". A field that Kubernetes does not know is an error.
 func render(t *testing.T, args ...string) *release {
+	t.Helper()
+	return renderOffline(t, append(connectedTo(t, nil), args...)...)
+}
+
+// renderOffline is render without an API server, unless the arguments name one.
+func renderOffline(t *testing.T, args ...string) *release {
 	t.Helper()
 	text := run(t, kubernetesTool(t, "helm", append([]string{"template", "db", chart, "-n", namespace}, args...)...))
 	r := &release{services: map[string]*core.Service{}, secrets: map[string]*core.Secret{}}
@@ -84,6 +91,10 @@ func render(t *testing.T, args ...string) *release {
 		switch object := into.(type) {
 		case nil:
 			t.Fatalf("unknown kind in:\n%s", document)
+		case *batch.Job:
+			if strings.HasSuffix(head.Name, "-level") {
+				into = &r.levelJob
+			}
 		case *core.Service:
 			r.services[head.Name] = object
 		case *core.Secret:
@@ -216,8 +227,8 @@ func TestChartForPlatforms(t *testing.T) {
 		if got := fmt.Sprint(pod.Spec.ImagePullSecrets); got != "[{mirror} {registry}]" {
 			t.Errorf("got the pull secrets %s", got)
 		}
-		if pod.Labels["team"] != "shop" || pod.Spec.Affinity.NodeAffinity == nil {
-			t.Errorf("a pod lacks the common labels or the node affinity: %v, %v", pod.Labels, pod.Spec.Affinity)
+		if pod.Labels["team"] != "shop" || pod.Labels["a"] != "b" || pod.Spec.Affinity.NodeAffinity == nil {
+			t.Errorf("a pod lacks the common labels, its own or the node affinity: %v, %v", pod.Labels, pod.Spec.Affinity)
 		}
 	}
 	if r.nodes.Spec.Template.Spec.Affinity.PodAntiAffinity == nil {
@@ -304,7 +315,7 @@ func TestChartRefusals(t *testing.T) {
 		"archive.url=bucket":                      "url",
 		"nodeSettings.peers=a":                    "managed by the chart",
 	} {
-		out, err := kubernetesTool(t, "helm", "template", chart, "--set", values).CombinedOutput()
+		out, err := kubernetesTool(t, "helm", append([]string{"template", chart, "--set", values}, connectedTo(t, nil)...)...).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), want) {
 			t.Errorf("%s: got %v, %.300s, want %q", values, err, out, want)
 		}

@@ -32,13 +32,13 @@ auth:
   enabled: true
   # Password of the default user. Empty: the current one, or a random one.
   password: ""
-  # A Secret with the password, used instead. Required if you deploy the output of `helm template`.
+  # A Secret with the password, used instead. `helm template` and Argo CD need one of the two.
   existingSecret: ""
   existingSecretPasswordKey: password
 
 tls:
   enabled: false
-  # A Secret with tls.crt, tls.key and ca.crt. Empty: the chart generates one, valid for ten years.
+  # A Secret with tls.crt, tls.key and ca.crt. Empty: the chart generates one, valid for ten years. `helm template` needs it.
   existingSecret: ""
   # `prefer` also accepts plaintext, while a running cluster migrates to TLS.
   mode: require
@@ -122,10 +122,12 @@ cli:
 networkPolicy:
   # Without a password, TLS or clusterSecret, only this policy protects the peer port.
   enabled: true
-  # NetworkPolicy peers that may reach the client ports, besides the pods of this namespace.
+  # Admit clients from anywhere, as Bitnami's chart does. The peer port stays closed.
+  allowExternal: false
+  # Otherwise, the NetworkPolicy peers that may reach the client ports, besides the pods of this namespace.
   extraClients: []
 
-# The Service for clients. Those outside Kubernetes also need networkPolicy.extraClients.
+# The Service for clients. Those outside Kubernetes also need networkPolicy.allowExternal or extraClients.
 service:
   type: ClusterIP
   annotations: {}
@@ -147,6 +149,7 @@ quorumWaitSeconds: 86400
 # Lets the pods read their StatefulSet and namespace, so that an uninstall ends that wait. It creates a Role.
 apiAccess: true
 
+# On OpenShift, set runAsUser, runAsGroup and fsGroup to null.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532
@@ -154,7 +157,7 @@ podSecurityContext:
   fsGroup: 65532
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: { type: RuntimeDefault }
-podLabels: {}
+podLabels: {} # also for the pods of Jobs and commands
 podAnnotations: {}
 nodeSelector: {}
 tolerations: []

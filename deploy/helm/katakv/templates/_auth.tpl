@@ -17,6 +17,16 @@ secret:
   {{- end }}
 {{- end }}
 
+{{/*
+Fails unless Helm can read Secrets. Without that, every rendering would generate another one, and replace the live one.
+The argument is a list: the root context, what would be generated, and the values to set instead.
+*/}}
+{{- define "katakv.mayGenerate" -}}
+{{- if not (lookup "v1" "Secret" (first .).Release.Namespace "") -}}
+  {{- fail (printf "`helm template` and Argo CD would replace the %s at every rendering: set %s. For a running release, name the Secret that it has. To preview an installation, add --dry-run=server" (index . 1) (index . 2)) -}}
+{{- end -}}
+{{- end }}
+
 {{/* The password in a live Secret, or empty. The argument is a list: namespace, name and key. */}}
 {{- define "katakv.storedPassword" -}}
 {{ if index . 1 }}{{ lookup "v1" "Secret" (index . 0) (index . 1) | dig "data" (index . 2) "" | b64dec }}{{ end }}

@@ -61,3 +61,17 @@ restartPolicy: Never # a Job retries with a new pod, so the logs of failures rem
 {{- end }}
 volumes: {{- toYaml $access.volumes | nindent 2 }}
 {{- end }}
+
+{{/* A Job that Helm runs as a hook. The argument is a list: the root context, its name's suffix, its hooks and its commands. */}}
+{{- define "katakv.job" -}}
+{{- $root := first . -}}
+{{- $hook := dict "helm.sh/hook" (index . 2) "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" -}}
+apiVersion: batch/v1
+kind: Job
+{{ include "katakv.metadata" (dict "root" $root "name" (printf "%s-%s" (include "katakv.name" $root) (index . 1)) "annotations" $hook) }}
+spec:
+  template:
+    metadata:
+      labels: {{- include "katakv.labels" (list $root (include "katakv.commandLabels" $root | fromYaml)) | nindent 8 }}
+    spec: {{- include "katakv.commands" (list $root (last .)) | nindent 6 }}
+{{- end }}

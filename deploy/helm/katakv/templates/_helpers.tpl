@@ -26,6 +26,11 @@ app.kubernetes.io/name: {{ $name }}{{ if not (contains "katakv" $name) }}, app.k
 {{- mergeOverwrite $labels $own | toYaml -}}
 {{- end }}
 
+{{/* The user's labels for pods that run commands. The Services must not select those. */}}
+{{- define "katakv.commandLabels" -}}
+{{ omit (.Values.podLabels | default dict) "app.kubernetes.io/name" | toYaml }}
+{{- end }}
+
 {{/* The metadata of an object. The argument is a dict with root, and optionally name, labels and annotations. */}}
 {{- define "katakv.metadata" -}}
 metadata:
@@ -47,7 +52,7 @@ metadata:
 
 {{/* A value as text. Helm reads numbers as floats, and would print large ones with an exponent. */}}
 {{- define "katakv.text" -}}
-{{ if kindIs "float64" . }}{{ int64 . }}{{ else }}{{ . }}{{ end }}
+{{ if and (kindIs "float64" .) (eq (floor .) .) }}{{ int64 . }}{{ else }}{{ . }}{{ end }}
 {{- end }}
 
 {{/* Fields of every pod. */}}

@@ -5,6 +5,7 @@
 {{- $name := include "katakv.name" . }}
 {{- $data := (lookup "v1" "Secret" .Release.Namespace (include "katakv.tlsSecret" .)).data }}
 {{- if not $data }}
+  {{- include "katakv.mayGenerate" (list . "certificate and its CA" "tls.existingSecret") }}
   {{- $hosts := list "localhost" }}
   {{- range concat (list $name (printf "*.%s-nodes" $name)) (.Values.service.aliases | default list) }}
     {{- $qualified := printf "%s.%s" . $.Release.Namespace }}

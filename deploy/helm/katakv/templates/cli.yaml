@@ -10,7 +10,7 @@ spec:
     matchLabels: { katakv/cli: {{ include "katakv.name" $ }} }
   template:
     metadata:
-      labels: {{- include "katakv.labels" (list $ (dict "katakv/cli" (include "katakv.name" $))) | nindent 8 }}
+      labels: {{- include "katakv.labels" (list $ (include "katakv.commandLabels" $ | fromYaml) (dict "katakv/cli" (include "katakv.name" $))) | nindent 8 }}
     spec: {{- include "katakv.commandPod" $ | nindent 6 }}
       containers:
         - name: cli

@@ -11,11 +11,15 @@ spec:
     - from:
         - podSelector:
             matchLabels: { {{ include "katakv.selector" . }} }
+    {{- if .Values.networkPolicy.allowExternal }}
+    - from: [] # all sources
+    {{- else }}
     - from:
         - podSelector: {} # this namespace
         {{- with .Values.networkPolicy.extraClients }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
+    {{- end }}
       ports:
         - { port: 7200 }
         - { port: 7300 }

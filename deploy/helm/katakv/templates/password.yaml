@@ -3,7 +3,10 @@
 {{- end }}
 {{- $name := include "katakv.passwordSecret" . }}
 {{- if and $name (not .Values.auth.existingSecret) }}
-{{- $stored := include "katakv.storedPassword" (list .Release.Namespace $name "password") -}}
+{{- $stored := include "katakv.storedPassword" (list .Release.Namespace $name "password") }}
+{{- if not (or .Values.auth.password $stored) }}
+  {{- include "katakv.mayGenerate" (list . "password" "auth.existingSecret or auth.password") }}
+{{- end -}}
 apiVersion: v1
 kind: Secret
 {{- /* The volumes outlive the release too, and need this password. */}}

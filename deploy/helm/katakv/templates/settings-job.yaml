@@ -14,15 +14,7 @@
     {{- $steps = append $steps (list (printf "%s-%d" $key $i) "set" (printf "%s=%s" $key (include "katakv.text" $item))) }}
   {{- end }}
 {{- end }}
-{{- if $steps }}
-{{- $hook := dict "helm.sh/hook" "post-install,post-upgrade" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" -}}
+{{- if $steps -}}
 # Applies the cluster settings, and keeps an upgrade from succeeding before a new password works.
-apiVersion: batch/v1
-kind: Job
-{{ include "katakv.metadata" (dict "root" . "name" (printf "%s-settings" (include "katakv.name" .)) "annotations" $hook) }}
-spec:
-  template:
-    metadata:
-      labels: {{- include "katakv.labels" (list .) | nindent 8 }}
-    spec: {{- include "katakv.commands" (list . $steps) | nindent 6 }}
+{{ include "katakv.job" (list . "settings" "post-install,post-upgrade" $steps) }}
 {{- end }}
