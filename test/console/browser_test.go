@@ -167,3 +167,35 @@ func (p *tab) waitText(selector string, texts ...string) {
 		p.wait(selector+" shows "+text, fmt.Sprintf(`((e) => e?.checkVisibility() && e.textContent.includes(%q))(document.querySelector(%q))`, text, selector))
 	}
 }
+
+// answer waits for the question that begins with a text, and agrees or cancels.
+func (p *tab) answer(question string, agrees bool) {
+	p.t.Helper()
+	p.wait("the question "+question, fmt.Sprintf(
+		`document.getElementById('loss').open && document.getElementById('loss-title').textContent.startsWith(%q)`, question))
+	button := "#loss-leave"
+	if agrees {
+		button = "#loss-agree"
+	}
+	p.click(button)
+}
+
+// click clicks the first element that matches a selector, once that is enabled.
+func (p *tab) click(selector string) {
+	p.t.Helper()
+	p.wait(selector+" is enabled", fmt.Sprintf(`document.querySelector(%q)?.matches(':not(:disabled, [inert] *)')`, selector))
+	p.script(fmt.Sprintf(`document.querySelector(%q).click()`, selector))
+}
+
+// fill replaces the text of the field with an id, as typing would.
+func (p *tab) fill(id, text string) {
+	p.t.Helper()
+	p.script(fmt.Sprintf(`const field = document.getElementById(%q); field.value = %q;
+		for (const kind of ['input', 'change']) field.dispatchEvent(new Event(kind, {bubbles: true}))`, id, text))
+}
+
+// script runs statements in a block of their own.
+func (p *tab) script(statements string) {
+	p.t.Helper()
+	p.do(statements, chromedp.Evaluate[chromedp.Void]("{"+statements+"}; undefined"))
+}

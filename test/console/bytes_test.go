@@ -81,6 +81,7 @@ func testBytes(t *testing.T, page *tab, c *cluster) {
 	page.wait("it is no text", `document.getElementById('escapes').checked && document.getElementById('outcome').textContent.includes('only escapes')`)
 	page.do("take it away", chromedp.SetValue(chromedp.CSS("#value"), `\ta`), chromedp.Click(chromedp.CSS("#escapes")))
 	page.wait("it is text", value+` === '\ta'`)
+	store(page)
 }
 
 // testFiles has a value that is too large to be shown: it can be replaced by a file and by nothing else.
@@ -105,7 +106,9 @@ func testFiles(t *testing.T, page *tab, c *cluster) {
 		}
 		page.do("take a file", chromedp.SetUploadFiles(chromedp.CSS("#file"), []string{path}))
 		page.wait("it is shown, or its name", `document.getElementById('value').`+shown)
-		store(page)
+		page.do("save it", chromedp.Click(chromedp.CSS("#put")))
+		page.answer("Replace a value of", true)
+		page.waitText("#outcome", "Stored")
 		if got := c.nodes[1].get(t, "large"); got != content {
 			t.Errorf("%d bytes of a file became %d others", len(content), len(got))
 		}

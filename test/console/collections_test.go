@@ -57,6 +57,7 @@ func openItems(page *tab, key string, shown int) {
 func chooseItem(page *tab, place int) {
 	page.t.Helper()
 	page.do("choose an item", chromedp.Evaluate[chromedp.Void](fmt.Sprintf(`%s[%d].querySelector('button').click()`, itemRows, place)))
+	page.wait("it is in the form", fmt.Sprintf(`%s[%d].classList.contains('chosen')`, itemRows, place))
 }
 
 // change clicks a button that changes the collection.
@@ -64,6 +65,9 @@ func change(page *tab, button string) {
 	page.t.Helper()
 	page.do("forget the outcome", chromedp.Evaluate[chromedp.Void](`document.getElementById('outcome').textContent = ''`))
 	page.do("click "+button, chromedp.Click(chromedp.CSS(button)))
+	if button == "#remove" || button == "#delete" {
+		page.answer("", true)
+	}
 	page.wait("it is done", outcome+` !== '' && !`+outcome+`.startsWith('Revision')`)
 }
 
@@ -160,7 +164,7 @@ func testItems(t *testing.T, page *tab, n node, all []string) {
 	}
 	rows := evaluate[int](page, itemRows+`.length`)
 	n.command(t, "PERSIST", "items") // somebody else has changed the key
-	page.do("choose the last item", chromedp.Evaluate[chromedp.Void](`[...`+itemRows+`].at(-1).querySelector('button').click()`))
+	chooseItem(page, rows-1)
 	change(page, "#remove")
 	if got := evaluate[string](page, outcome); !strings.HasPrefix(got, "Another client changed the key") {
 		t.Errorf("an item of a key that has changed: %s", got)

@@ -82,6 +82,7 @@ func TestConsole(t *testing.T) {
 	c.kill(t, c.nodes[2])
 	page.waitText("[data-kind=shards-unavailable]", "Quorum is lost")
 	page.picture("no-quorum")
+	testNoLeader(page)
 }
 
 // recordProblems records whether a problem appears, as it may on an overloaded machine. That rightly moves the page.
@@ -111,10 +112,12 @@ func testDelete(t *testing.T, page *tab, c *cluster) {
 	page.wait("its value", `document.getElementById('value').value === 'Carol'`)
 	c.nodes[1].put(t, "user:101", "Dave")
 	page.do("delete it", chromedp.Click(chromedp.CSS("#delete")))
+	page.answer("Delete a value of", true)
 	page.wait("what was not shown is not deleted", outcome+`.startsWith('Another client changed the key')`)
 	page.do("get it again", chromedp.Click(chromedp.CSS("#find .main")))
 	page.wait("its value", `document.getElementById('value').value === 'Dave'`)
 	page.do("delete it", chromedp.Click(chromedp.CSS("#delete")))
+	page.answer("Delete a value of", true)
 	page.wait("it is deleted", outcome+`.startsWith('Deleted') && document.getElementById('delete').disabled`)
 	page.wait("the journey of the DELETE", `document.getElementById('journey-of').textContent.startsWith('DELETE user:101')
 		&& document.getElementById('journey').textContent.includes('quorum: entry')`)

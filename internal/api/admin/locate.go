@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -13,11 +14,13 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/api/httpapi"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
 )
 
 // locateTimeout is how long a replica may take to answer for a key.
@@ -29,6 +32,8 @@ type Place struct {
 	Shard    katakv.ShardID `json:"shard"`
 	Leader   katakv.NodeID  `json:"leader"` // the last known one
 	Replicas []PlaceRow     `json:"replicas"`
+	// ReadOnly says that the user may not change the key.
+	ReadOnly bool `json:"readOnly,omitempty"`
 }
 
 // PlaceRow is the state of a key on one replica.
@@ -66,7 +71,7 @@ func (h *handler) locate(_ http.ResponseWriter, r *http.Request) (any, error) {
 	if t.Map == nil || ctx == nil {
 		return nil, router.ErrNoCluster
 	}
-	place := Place{Slot: slot.In(uint8(database), []byte(key))}
+	place := Place{Slot: slot.In(uint8(database), []byte(key)), ReadOnly: !mayChange(user, key)}
 	for i := range t.Map.Shards {
 		if s := &t.Map.Shards[i]; s.Slots != nil && s.Slots.Contains(place.Slot) {
 			place.Shard, place.Leader = s.ID, t.Leaders[i]
@@ -74,6 +79,23 @@ func (h *handler) locate(_ http.ResponseWriter, r *http.Request) (any, error) {
 		}
 	}
 	return place, nil
+}
+
+// usualWrites has a command for each way in which the console changes a key, with the arguments after the key.
+var usualWrites = map[string]string{
+	"set": "v", "del": "", "expire": "1", "hsetex": "fields 1 f v", "rpush": "v", "sadd": "v", "zadd": "1 v",
+	"xadd": "* f v", "json.set": "$ 1",
+}
+
+// mayChange reports whether a user may run one of usualWrites on a key.
+func mayChange(user *access.User, key string) bool {
+	for name, rest := range usualWrites {
+		op := command.New(name, append([][]byte{[]byte(key)}, bytes.Fields([]byte(rest))...)...)
+		if user.CheckOperation(&op).Reason == access.Allowed {
+			return true
+		}
+	}
+	return false
 }
 
 // queryReplicas reads a key's revision from all replicas of its shard concurrently, for /v1/locate. The reads are

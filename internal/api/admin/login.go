@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/access"
 )
 
 // loginPath is the route with which a browser signs in and out.
@@ -23,8 +24,17 @@ type loginView struct {
 	User string `json:"user"`
 	// Everything says that the user may run all commands on all keys.
 	Everything bool `json:"everything"`
+	// ChangesCluster says that the user may apply changes of the cluster.
+	ChangesCluster bool `json:"changesCluster"`
 	// SignedIn says that the browser has a session, from which it can sign out.
 	SignedIn bool `json:"signedIn"`
+}
+
+func viewOfLogin(user *access.User, signedIn bool) loginView {
+	return loginView{
+		User: user.Name(), Everything: user.HasFullKeyAccess(), ChangesCluster: user.MayRun(defaultCommand),
+		SignedIn: signedIn,
+	}
 }
 
 // login serves /v1/session, the login of the web console. GET returns the current user, POST signs in, and DELETE ends
@@ -37,7 +47,7 @@ func (a *authorizer) login(w http.ResponseWriter, r *http.Request) {
 			writeAuthError(w, r, err)
 			return
 		}
-		writeJSON(w, http.StatusOK, loginView{user.Name(), user.HasFullKeyAccess(), session != nil})
+		writeJSON(w, http.StatusOK, viewOfLogin(user, session != nil))
 	case http.MethodPost:
 		a.beginLogin(w, r)
 	case http.MethodDelete:
@@ -71,7 +81,7 @@ func (a *authorizer) beginLogin(w http.ResponseWriter, r *http.Request) {
 	if cookie != "" {
 		setLoginCookie(w, r, cookie, int(sessionLife.Seconds()))
 	}
-	writeJSON(w, http.StatusOK, loginView{user.Name(), user.HasFullKeyAccess(), cookie != ""})
+	writeJSON(w, http.StatusOK, viewOfLogin(user, cookie != ""))
 }
 
 // setLoginCookie stores a token in a cookie that scripts and other sites cannot read. Negative seconds delete it.

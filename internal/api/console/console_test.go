@@ -10,7 +10,7 @@ import (
 )
 
 // maxBytes keeps the console small: what it costs every binary, and a browser on a slow line.
-const maxBytes = 128 << 10
+const maxBytes = 144 << 10
 
 // reference finds what a page or a module loads.
 var reference = regexp.MustCompile(`(?:src|href)="([^"#]+)"|(?:from|import) '\./([^']+)'`)

@@ -11,8 +11,11 @@
 //	activity.js  hot keys, big keys, clients, slow commands and cross-shard scripts
 //	nodes.js     the table of nodes
 //	shards.js    the shard map, by zone
-//	moves.js     what moves, and changes of the cluster: planned, shown, and made when somebody says so
-//	explorer.js  where a key lives; reading, writing and deleting it
+//	moves.js     the moves under way, and the settings
+//	plan.js      changes of the cluster: planned, shown, and made after a click
+//	explorer.js  which key is in view; shown.js has its state, and the buttons that follow from that
+//	reads.js     reading that key; writes.js changes it, and replicas.js shows where it is stored
+//	draft.js     unsaved text; loss.js asks before anything is discarded or overwritten
 //	value.js     its value, or an item of it, as text, with escapes, or as a file
 //	items.js     what a hash, a list, a set, a sorted set or a stream holds, as a table; one item to change
 //	entries.js   the fields of a stream's entries, and its consumer groups

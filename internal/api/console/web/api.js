@@ -2,7 +2,10 @@
 
 export const root = new URL('..', import.meta.url).pathname;
 
-export const signIn = 'signin.html';
+const signInPage = 'signin.html';
+
+// signIn goes to the page for signing in, which returns to the present fragment.
+export const signIn = () => location.assign(signInPage + location.hash);
 
 // mark tells the node to answer without the challenge that opens the browser's own password dialog.
 export const mark = 'console';
@@ -34,7 +37,7 @@ export async function ask(path, options = {}) {
   clockOffset = Math.abs(offset) > 3000 ? offset : 0; // the header has whole seconds
   if (answer.ok) return answer;
   const told = await answer.json().catch(() => ({}));
-  if (told.code === 'auth' && !location.pathname.endsWith(signIn)) location.assign(new URL(signIn, location.href));
+  if (told.code === 'auth' && !location.pathname.endsWith(signInPage)) signIn();
   const problem = new Problem(told.message ?? `The node returned status ${answer.status}.`, told.code, told.outcome);
   problem.answer = answer;
   throw problem;
@@ -45,7 +48,8 @@ export const askJSON = async (path) => (await ask(path)).json();
 // signOut ends the session, and shows the page for signing in.
 export async function signOut() {
   await ask('v1/session', { method: 'DELETE' });
-  location.assign(new URL(signIn, location.href));
+  if (location.pathname.endsWith(signInPage)) location.reload();
+  else location.assign(signInPage);
 }
 
 export const change = async (step, apply) =>
@@ -53,3 +57,24 @@ export const change = async (step, apply) =>
 
 // keyPath passes a key as a parameter: browsers remove . and .. from paths, escaped or not.
 export const keyPath = (key) => `v1/kv/?${key.query}`;
+
+// binary returns an argument of a command, for any bytes.
+export function binary(bytes) {
+  let text = '';
+  for (const byte of bytes) text += String.fromCharCode(byte);
+  return { base64: btoa(text) };
+}
+
+// repliesOf returns the replies in the answer to a transaction, or throws the first error among them.
+export async function repliesOf(answer) {
+  const { results } = await answer.json();
+  const { error } = results.find((result) => result.error) ?? {};
+  if (error) throw new Problem(error.message, error.code, error.outcome);
+  return results.map((result) => result.reply);
+}
+
+// run executes commands on keys in one transaction, and returns their replies.
+export async function run(database, ...commands) {
+  const body = JSON.stringify({ do: commands.map((command) => ({ run: command })) });
+  return repliesOf(await ask(`v1/kv?database=${database}`, { method: 'POST', body }));
+}

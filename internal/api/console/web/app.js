@@ -40,7 +40,7 @@ const disconnected = () => notify('critical', 'Disconnected', 'The connection to
 async function explain() {
   const problem = await ask('v1/node').catch((failure) => failure);
   if (problem.code === 'no-permission') notify('', 'Limited access', `The cluster state is hidden. ${problem.message}.`);
-  else if (problem.code === 'foreign-page') location.assign(signIn); // behind a proxy, a password is needed
+  else if (problem.code === 'foreign-page') signIn(); // behind a proxy, a password is needed
   else if (stream.readyState !== EventSource.OPEN) disconnected();
 }
 
@@ -90,7 +90,11 @@ document.addEventListener('visibilitychange', () => {
 
 connect();
 byID('leave').addEventListener('click', () => signOut().catch((problem) => alert(`Sign-out failed: ${problem.message}`)));
-askJSON('v1/session').then(({ user, everything, signedIn }) => {
+byID('user').addEventListener('click', (event) => {
+  event.currentTarget.hash = location.hash;
+});
+askJSON('v1/session').then(({ user, everything, signedIn, changesCluster }) => {
+  for (const group of document.querySelectorAll('fieldset.changes')) group.disabled = !changesCluster;
   byID('user').hidden = !signedIn && user === 'default' && everything; // no password is needed
   say(byID('user'), signedIn || user !== 'default' ? user : 'Sign in');
   byID('leave').hidden = !signedIn;

@@ -45,6 +45,7 @@ export function bytes(n) {
 }
 
 export const node = (id) => `n${id}`;
+export const leader = (id) => (id ? `leader ${node(id)}` : 'no leader');
 export const shard = (id) => `s${id}`;
 
 // duration formats milliseconds with the two largest units: 45s, 3m 20s, 2d 4h.

@@ -1,6 +1,6 @@
 // The entries of a stream as text, a field on each line, and its consumer groups. A group is read when it is opened.
 
-import { ask } from './api.js';
+import { run } from './api.js';
 import { byID, count, el, plural, table, users } from './dom.js';
 import { escape, parse } from './escape.js';
 
@@ -27,15 +27,6 @@ export function parseFields(text) {
     if (at < 0) throw new Error('Write each field on a line of its own, as name=value.');
     return [parse(line.slice(0, at)), parse(line.slice(at + 1))];
   });
-}
-
-// run executes commands on keys in one transaction and returns their replies.
-async function run(database, ...commands) {
-  const body = JSON.stringify({ do: commands.map((command) => ({ run: command })) });
-  const { results } = await (await ask(`v1/kv?database=${database}`, { method: 'POST', body })).json();
-  const { error } = results.find((result) => result.error) ?? {};
-  if (error) throw new Error(error.message);
-  return results.map((result) => result.reply);
 }
 
 // named returns an object for a reply with names and values in turn.

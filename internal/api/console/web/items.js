@@ -1,9 +1,13 @@
 // The items of a hash, list, set, sorted set or stream, in pages, and a form to change one of them. Bytes that nobody edits
 // stay as they are.
 
+import { binary, run } from './api.js';
 import { byID, bytes as size, el, plural, say, users } from './dom.js';
+import { mayDropDraft } from './draft.js';
 import { fieldsBytes, fieldsText, parseFields, showGroups } from './entries.js';
 import { Key, escape } from './escape.js';
+import { agree } from './loss.js';
+import { ttl } from './ttl.js';
 import { clearValue, maxShownBytes, showLines, showValue, valueToPut } from './value.js';
 
 export const filterType = 'MBbloom--'; // has items, but cannot list them
@@ -11,11 +15,11 @@ export const filterType = 'MBbloom--'; // has items, but cannot list them
 const cellBytes = 120; // how much of an item the table shows
 
 const kinds = {
-  hash: { name: 'field', value: 'value', columns: ['Field', 'Value'] },
-  list: { name: 'index', value: 'value', columns: ['Index', 'Element'] },
-  set: { value: 'member', columns: ['Member'] },
-  zset: { title: 'sorted set', name: 'score', value: 'member', columns: ['Score', 'Member'] },
-  stream: { name: 'id', value: 'fields', columns: ['Id', 'Fields'] },
+  hash: { item: 'field', name: 'field', value: 'value', columns: ['Field', 'Value'] },
+  list: { item: 'element', name: 'index', value: 'value', columns: ['Index', 'Element'] },
+  set: { item: 'member', value: 'member', columns: ['Member'] },
+  zset: { title: 'sorted set', item: 'member', name: 'score', value: 'member', columns: ['Score', 'Member'] },
+  stream: { item: 'entry', name: 'id', value: 'fields', columns: ['Id', 'Fields'] },
 };
 
 const box = byID('name');
@@ -24,18 +28,11 @@ const encoder = new TextEncoder();
 let page = null; // the page in view; null: the key holds a string, or nothing
 let chosen = null; // the item in the form; null: a new one
 let paths = []; // of the pages before this one, and of this one
-let stored = null; // identity of the item that was stored last
+let stored = null; // identity of the item that was edited last
 
 const kind = () => kinds[page.type];
 const bytesOf = (item, part) => (item[`${part}Base64`] === undefined
   ? encoder.encode(item[part]) : Uint8Array.from(atob(item[`${part}Base64`]), (c) => c.charCodeAt(0)));
-
-// binary returns an argument of a command, for any bytes.
-export function binary(bytes) {
-  let text = '';
-  for (const byte of bytes) text += String.fromCharCode(byte);
-  return { base64: btoa(text) };
-}
 
 function cell(bytes) {
   const text = escape(bytes.subarray(0, cellBytes), '"');
@@ -62,7 +59,9 @@ function choose(item, row) {
   box.hidden = byID('name-label').hidden = !kind().name;
   box.readOnly = page.type === 'list'; // new elements are appended
   box.value = item ? nameOf(item) : '';
-  byID('remove').disabled = !item;
+  const verb = page.type === 'stream' ? 'Existing' : 'Edit';
+  say(byID('store-title'), `${item ? verb : 'New'} ${kind().item}`);
+  byID('store').classList.toggle('editing', item !== null);
   if (page.type === 'stream') {
     chooseEntry(item);
     return;
@@ -85,23 +84,46 @@ function chooseEntry(entry) {
 function row(item) {
   const cells = [page.type === 'stream' ? fieldsCell(item.fields) : cell(bytesOf(item, kind().value))];
   if (kind().name) cells.unshift(page.type === 'hash' ? cell(bytesOf(item, 'field')) : [nameOf(item)]);
-  const open = () => {
-    choose(item, line);
-    changed();
-  };
+  if (hasTTLs()) cells.push([ttl(item.expires)]);
+  const open = () => replaceForm(item, line);
   const line = el('tr', {}, el('th', {}, el('button', { type: 'button', click: open }, ...cells[0])), ...cells.slice(1).map((c) => el('td', {}, ...c)));
   return line;
 }
 
-// changed has the explorer see which buttons the item in the form allows.
-const changed = () => byID('value').dispatchEvent(new Event('input', { bubbles: true }));
+// replaceForm shows another item, or a new one, unless the user wants to keep an edit.
+async function replaceForm(item, line) {
+  if (!await mayDropDraft()) return;
+  choose(item, line);
+  byID('store').dispatchEvent(new Event('refilled'));
+  if (!item) (box.hidden || box.readOnly ? byID('value') : box).focus();
+}
+
+const hasTTLs = () => page.items.some((item) => item.expires);
+
+// readFieldTTLs adds the expiry times to a page of a hash. A user who may not read them sees none.
+export async function readFieldTTLs(key, { type, items }) {
+  if (type !== 'hash' || items.length === 0) return;
+  const times = await expiryTimes(key, items).catch(() => []);
+  for (const [i, at] of times.entries()) items[i].expires = at > 0 ? at : undefined;
+}
+
+async function expiryTimes(key, items) {
+  const fields = items.map((item) => binary(bytesOf(item, 'field')));
+  const [times] = await run(key.database, ['HPEXPIRETIME', binary(key.bytes), 'FIELDS', fields.length, ...fields]);
+  return times.map(Number);
+}
+
+export const addsItem = () => page !== null && chosen === null;
+export const editsItem = () => page !== null && chosen !== null;
+export const editsByIndex = () => editsItem() && page.type === 'list';
+
+// hasItemName reports whether the form names a field, whose value may then be empty.
+export const hasItemName = () => page?.type === 'hash' && box.value !== '';
 
 export const showsItems = () => page !== null;
 
-// holds shows the size of the collection, if there is more than the item in view.
-export function holds() {
-  return page?.elements > 1 ? `a ${kind().title ?? page.type} of ${plural(page.elements, 'item')}` : '';
-}
+// holds describes the collection in view, if there is one.
+export const holds = () => (page ? `a ${kind().title ?? page.type} of ${plural(page.elements, 'item')}` : '');
 
 export const itemsPath = () => paths.at(-1);
 
@@ -113,15 +135,16 @@ export function showItems(next, path, read) {
   if (!paths.includes(path)) paths.push(path);
   paths.length = paths.indexOf(path) + 1;
   page = next;
-  byID('collection').hidden = byID('remove').hidden = false;
-  byID('items').querySelector('thead tr').replaceChildren(...kind().columns.map((name) => el('th', {}, name)));
+  byID('collection').hidden = byID('remove').hidden = byID('store-title').hidden = false;
+  const columns = [...kind().columns, ...(hasTTLs() ? ['TTL'] : [])];
+  byID('items').querySelector('thead tr').replaceChildren(...columns.map((name) => el('th', {}, name)));
   const rows = page.items.map(row);
   byID('items').querySelector('tbody').replaceChildren(...rows);
   say(byID('items-note'), `${plural(page.items.length, 'item')} of ${page.elements.toLocaleString('en')}`);
   byID('items-back').disabled = paths.length < 2;
   byID('items-next').disabled = !page.next;
-  byID('items-back').onclick = () => read(paths.at(-2));
-  byID('items-next').onclick = () => read(page.next.slice(1));
+  byID('items-back').onclick = async () => await mayDropDraft() && read(paths.at(-2));
+  byID('items-next').onclick = async () => await mayDropDraft() && read(page.next.slice(1));
   const same = page.items.findIndex((item) => identity(item) === stored);
   choose(page.items[same] ?? null, rows[same]);
   stored = null;
@@ -131,39 +154,57 @@ export function showItems(next, path, read) {
 // hideItems is for keys that hold a string, or nothing.
 export function hideItems() {
   byID('type').value = '';
-  page = null;
+  page = stored = null;
   paths = [];
   showGroups(null);
+  byID('store').classList.remove('editing');
+  byID('store-title').hidden = true;
   byID('collection').hidden = byID('remove').hidden = box.hidden = byID('name-label').hidden = true;
   say(byID('value-label'), 'Value');
 }
 
-byID('items-new').addEventListener('click', () => {
-  choose(null);
-  changed();
-  (box.hidden || box.readOnly ? byID('value') : box).focus();
-});
+byID('items-new').addEventListener('click', () => replaceForm(null));
 
-// changeItem returns the commands that store the item in the form. New items are added before old ones are removed: a
-// collection that becomes empty is deleted. It throws an error if an escape or a name is wrong.
+// mayOverwrite returns whether a field or member may be stored under a name that the form did not show.
+async function mayOverwrite(key, name, bytes) {
+  const [found] = await run(key.database, [page.type === 'hash' ? 'HEXISTS' : 'ZSCORE', binary(key.bytes), name]);
+  const exists = page.type === 'hash' ? found === 1 : found !== null;
+  return !exists || agree('Overwrite', page.type === 'hash' ? 'an existing field' : 'the score of an existing member', new Key(bytes).text);
+}
+
+// renameField returns the commands that replace the chosen field by another one, which inherits its TTL.
+async function renameField(key, name, value) {
+  const at = binary(key.bytes);
+  const [expires] = await expiryTimes(key, [chosen]);
+  const keepTTL = expires > 0 ? [['HPEXPIREAT', at, String(expires), 'FIELDS', 1, name]] : [];
+  return [['HSET', at, name, value], ...keepTTL, ['HDEL', at, binary(bytesOf(chosen, 'field'))]];
+}
+
+// changeItem returns the commands that store the item in the form, or null if the user cancels. New items are added before
+// old ones are removed: a collection that becomes empty is deleted. It throws an error if an escape or a name is wrong.
 export async function changeItem(key) {
   const at = binary(key.bytes);
   if (page.type === 'stream') {
     const fields = parseFields(await new Response(valueToPut()).text());
     return [['XADD', at, box.value.trim() || '*', ...fields.map(binary)]];
   }
-  const value = binary(new Uint8Array(await new Response(valueToPut()).arrayBuffer()));
-  const old = chosen && binary(bytesOf(chosen, page.type === 'hash' ? 'field' : kind().value));
-  const name = page.type === 'hash' ? binary(Key.typed(box.value).bytes) : box.value.trim();
-  const known = (page.type === 'hash' ? name : value).base64;
-  const moved = old && old.base64 !== known;
-  stored = page.type === 'list' ? chosen?.index : known;
-  switch (page.type) {
-    case 'hash': return [['HSET', at, name, value], ...(moved ? [['HDEL', at, old]] : [])];
-    case 'set': return [['SADD', at, value], ...(moved ? [['SREM', at, old]] : [])];
-    case 'zset': return [['ZADD', at, name, value], ...(moved ? [['ZREM', at, old]] : [])];
-    default: return [chosen ? ['LSET', at, chosen.index, value] : ['RPUSH', at, value]];
+  const valueBytes = new Uint8Array(await new Response(valueToPut()).arrayBuffer());
+  const value = binary(valueBytes);
+  if (page.type === 'list') {
+    stored = chosen?.index ?? null;
+    return [chosen ? ['LSET', at, chosen.index, value] : ['RPUSH', at, value]];
   }
+  if (page.type === 'hash' && box.value === '') throw new Error('Enter the name of the field. Write "" for an empty name.');
+  const nameBytes = page.type === 'hash' ? Key.typed(box.value).bytes : valueBytes;
+  const name = binary(nameBytes);
+  const keepsName = chosen !== null && identity(chosen) === name.base64;
+  const mayCollide = !keepsName && page.type !== 'set'; // a member of a set has nothing to lose
+  if (mayCollide && !await mayOverwrite(key, name, nameBytes)) return null;
+  stored = chosen && name.base64; // after an addition, the form adds again
+  const renames = chosen !== null && !keepsName;
+  if (page.type === 'hash') return renames ? renameField(key, name, value) : [['HSETEX', at, 'KEEPTTL', 'FIELDS', 1, name, value]];
+  const add = page.type === 'set' ? ['SADD', at, name] : ['ZADD', at, box.value.trim(), name];
+  return [add, ...(renames ? removeItem(key) : [])];
 }
 
 // removeItem returns the commands that remove the item in the form. An element of a list first gets a unique value, by

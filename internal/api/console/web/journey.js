@@ -1,6 +1,6 @@
 // A journey as a timeline: a row for each step, a lane for each node, and bars for the time that steps take.
 
-import { byID, el, node, short, users } from './dom.js';
+import { byID, el, leader, node, short, users } from './dom.js';
 
 const laneWidth = 26;
 const rowHeight = 26;
@@ -20,12 +20,12 @@ function parse(header) {
 
 const texts = {
   received: (s) => (s.peer ? `received from ${node(s.peer)}` : 'received from the client'),
-  routed: (s) => `routed to shard s${s.shard}, leader ${node(s.peer)}`,
+  routed: (s) => `routed to shard s${s.shard}, ${leader(s.peer)}`,
   waiting: () => 'waiting for a leader or a retry',
   forwarded: (s) => `forwarded to ${node(s.peer)}`,
   heard: (s) => `reply received from ${node(s.peer)}`,
   queued: () => 'queued for the core',
-  refused: (s) => `rejected by ${node(s.peer)}: ${s.code}`,
+  refused: (s) => `rejected by ${node(s.peer ?? s.node)}: ${s.code}`,
   expired: () => 'timed out',
   answered: () => 'replied',
   taken: () => 'dequeued by the core',

@@ -5,7 +5,7 @@ import { documentType } from './document.js';
 import { filterType } from './items.js';
 import { badge, byID, bytes, el, plural, say, table, users } from './dom.js';
 import { Key } from './escape.js';
-import './explorer.js';
+import { keyURL } from './explorer.js';
 import { currentPage, onNavigation, parameters } from './pages.js';
 import { ttl } from './ttl.js';
 
@@ -24,7 +24,7 @@ export const databaseOptions = () => Array.from({ length: databases }, (_, n) =>
 
 // keyLink returns a link that opens a key on this page.
 export function keyLink(key, text = key.text) {
-  const href = `#/keys?${new URLSearchParams({ database: key.database, key: key.text })}`;
+  const href = keyURL(key);
   return el('a', { href, click: () => location.hash === href && navigate() }, users(text));
 }
 
@@ -70,7 +70,8 @@ async function loadPage() {
     for await (const lines of batches(answer)) {
       if (mine !== search) return;
       const last = lines.at(-1)?.end === undefined ? null : lines.pop();
-      mine.found.push(...lines.map((r) => ({ ...r, key: new Key(bytesOf(r), mine.database) })));
+      const records = [...mine.found, ...lines.map((r) => ({ ...r, key: new Key(bytesOf(r), mine.database) }))];
+      mine.found = [...new Map(records.map((r) => [r.key.query, r])).values()]; // a key that was just written is there already
       showFound(mine.found);
       if (last) {
         mine.next = last.next?.slice(1) ?? '';
@@ -125,8 +126,9 @@ byID('search').addEventListener('submit', (event) => {
   startSearch();
 });
 document.addEventListener('key-written', ({ detail: written }) => {
-  if (!search) return;
-  search.found = search.found.map((r) => (r.key.query === written.key.query ? { ...r, ...written } : r)).filter((r) => r.revision);
+  if (search?.database !== written.key.database) return;
+  const others = search.found.filter((r) => r.key.query !== written.key.query);
+  search.found = written.revision ? [...others, written] : others;
   showFound(search.found);
   if (note.textContent !== searching) say(note, summary(search));
 });

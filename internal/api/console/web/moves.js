@@ -1,7 +1,7 @@
-// Moves under way, and changes of the cluster. A change is first planned and shown. It is made only after a click.
+// Moves under way, and the cluster's settings.
 
-import { change } from './api.js';
-import { byID, bytes, count, duration, el, fill, node, plural, say, shard, timestamp } from './dom.js';
+import { byID, bytes, count, duration, el, fill, node, say, shard, timestamp } from './dom.js';
+import { propose } from './plan.js';
 
 const defaultDeadAfterMs = 5 * 60e3;
 
@@ -79,39 +79,3 @@ function showSettings(view) {
   }
   fill(byID('settings'), ...Object.entries(facts).map(([name, value]) => el('div', {}, el('dt', {}, name), el('dd', {}, value))));
 }
-
-const dialog = byID('plan');
-let planned = null; // the change in view, with the epoch for which it was planned
-
-// propose shows the plan of a change, and makes the change if the user confirms it.
-export async function propose(step) {
-  planned = null;
-  say(byID('plan-title'), 'Planning…');
-  say(byID('plan-moves'), '');
-  byID('plan-risks').replaceChildren();
-  say(byID('plan-problem'), '');
-  byID('plan-apply').disabled = true;
-  dialog.showModal();
-  try {
-    const plan = await change(step, false);
-    planned = plan.change;
-    say(byID('plan-title'), `${plan.summary[0].toUpperCase()}${plan.summary.slice(1)}?`);
-    say(byID('plan-moves'), plan.moves.length === 0 ? 'No replica moves.' : `${plural(plan.moves.length, 'replica')} will move.`);
-    byID('plan-risks').replaceChildren(...plan.risks.map((risk) => el('li', {}, risk)));
-    byID('plan-apply').disabled = false;
-  } catch (problem) {
-    say(byID('plan-title'), 'Change rejected');
-    say(byID('plan-problem'), problem.message);
-  }
-}
-
-byID('plan-leave').addEventListener('click', () => dialog.close());
-byID('plan-apply').addEventListener('click', async () => {
-  byID('plan-apply').disabled = true;
-  try {
-    await change(planned, true);
-    dialog.close();
-  } catch (problem) {
-    say(byID('plan-problem'), problem.message);
-  }
-});

@@ -1,7 +1,8 @@
 // The table of nodes, and the totals at the top of the overview.
 
-import { badge, byID, bytes, count, el, fill, node, plural, say, short, showTile } from './dom.js';
-import { propose } from './moves.js';
+import { badge, byID, bytes, count, el, fill, node, plural, short, showTile } from './dom.js';
+import { propose } from './plan.js';
+import { leads } from './shards.js';
 
 const rows = new Map(); // by node id
 
@@ -11,10 +12,10 @@ function makeRow(id) {
     name: el('th'), status: el('td'), address: el('td'),
     reads: number(), writes: number(), lag: number(), disk: number(), leaders: number(),
   };
-  const button = el('button', { type: 'button' });
-  const root = el('tr', { class: 'node', 'data-node': id }, ...Object.values(cells), el('td', { class: 'number' }, button));
+  const buttons = el('td', { class: 'number' });
+  const root = el('tr', { class: 'node', 'data-node': id }, ...Object.values(cells), buttons);
   byID('nodes').append(root);
-  return { ...cells, button, root };
+  return { ...cells, buttons, root };
 }
 
 const show = (cell, value, detail = '') => fill(cell, value, el('small', {}, detail));
@@ -29,9 +30,11 @@ function status(n) {
   return n.lagging ? badge('Catching up', 'warning') : badge('Up', 'good');
 }
 
-function action({ id, state, replicas }) {
-  if (state !== 'active' && replicas === 0) return ['Remove…', { removeNode: { id } }];
-  return state === 'draining' ? ['Undrain…', { setNodeState: { id } }] : ['Drain…', { setNodeState: { id, state: 'draining' } }];
+function actions({ id, state, replicas }) {
+  const button = (label, step) => el('button', { type: 'button', click: () => propose(step) }, label);
+  const remove = state !== 'active' && replicas === 0 ? [button('Remove…', { removeNode: { id } })] : [];
+  if (state === 'draining') return [button('Undrain…', { setNodeState: { id } }), ...remove];
+  return remove.length > 0 ? remove : [button('Drain…', { setNodeState: { id, state: 'draining' } })];
 }
 
 export function showNodes(view) {
@@ -42,10 +45,8 @@ export function showNodes(view) {
     show(row.name, el('b', {}, node(n.id)), n.id === view.self ? 'this node' : '');
     fill(row.status, status(n));
     show(row.address, n.addresses.plain, n.zone);
-    show(row.leaders, count(n.leads), `of ${plural(n.replicas, 'replica')}`);
-    const [label, step] = action(n);
-    say(row.button, label);
-    row.button.onclick = () => propose(step);
+    show(row.leaders, count(leads(n, view)), `of ${plural(n.replicas, 'replica')}`);
+    fill(row.buttons, ...actions(n));
   }
   for (const [id, row] of rows) {
     if (!view.nodes.some((n) => n.id === id)) {

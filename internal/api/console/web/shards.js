@@ -1,6 +1,6 @@
 // The shard map: a row for each node, all slots from left to right, and a block wherever the node has a replica.
 
-import { byID, count, el, node, plural, say, shard } from './dom.js';
+import { byID, count, el, leader, node, plural, say, shard } from './dom.js';
 
 const slots = 16384;
 
@@ -9,6 +9,12 @@ let chosen = -1; // index into the shards with slots; -1: none
 
 const ranges = () => view.shards.filter((s) => s.slots);
 const range = (s) => [s.slots.first, s.slots.last];
+
+// leaderOf returns the node that leads a shard, or zero. The cluster's view has the last known one, even if that is lost.
+const leaderOf = (s, { nodes }) => (s.down || nodes.some((n) => n.id === s.leader && n.silent) ? 0 : s.leader);
+
+// leads returns how many shards a node leads.
+export const leads = (n, cluster) => cluster.shards.filter((s) => s.leader === n.id && leaderOf(s, cluster)).length;
 
 function role(s, replica, silent) {
   if (silent.has(replica.node)) return 'silent';
@@ -39,7 +45,7 @@ function rowOf(n, silent) {
     el('i', { class: replica ? role(meta, replica, silent) : 'none', title: 's0: cluster map' }),
     el('svg', { viewBox: `0 0 ${slots} 1`, preserveAspectRatio: 'none', 'aria-hidden': 'true' },
       ...blocks(n.id, silent), mark('chosen')),
-    el('span', {}, count(n.leads)),
+    el('span', {}, count(leads(n, view))),
     el('span', {}, count(n.replicas)),
   ];
 }
@@ -89,8 +95,9 @@ function place() {
     say(byID('shard'), 'Hover over a shard for details.');
     return;
   }
-  const others = s.replicas.filter((r) => r.node !== s.leader).map((r) => node(r.node));
-  say(byID('shard'), `${shard(s.id)}: slots ${count(first)} to ${count(last)}, ${s.down ? 'unavailable, last ' : ''}leader ${node(s.leader)}` +
+  const id = leaderOf(s, view);
+  const others = s.replicas.filter((r) => r.node !== id).map((r) => node(r.node));
+  say(byID('shard'), `${shard(s.id)}: slots ${count(first)} to ${count(last)}, ${s.down ? 'unavailable, ' : ''}${leader(id)}` +
     (others.length > 0 ? `, followers ${others.join(', ')}` : ''));
 }
 

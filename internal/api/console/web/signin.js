@@ -3,7 +3,7 @@
 import { ask, askJSON, signOut } from './api.js';
 import { byID, say } from './dom.js';
 
-const console = new URL('.', location.href);
+const console = new URL(`.${location.hash}`, location.href);
 
 byID('signin').addEventListener('submit', async (event) => {
   event.preventDefault();

@@ -2,6 +2,7 @@
 // stay as they are.
 
 import { byID, bytes as size, say } from './dom.js';
+import { dropDraft, hasDraft, keepDraft, mayDropDraft } from './draft.js';
 import { escape, parse } from './escape.js';
 
 export const maxShownBytes = 256 << 10; // larger values would block the browser; they are downloaded and uploaded as files
@@ -15,6 +16,7 @@ const encoder = new TextEncoder();
 export const lost = /(?![\n\t])\p{Cc}|[\p{Zl}\p{Zp}\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff]/u;
 
 let put = null; // returns the bytes that PUT stores; null: not known
+let uploaded = false; // the content is from a file
 
 function textOf(bytes) {
   try {
@@ -36,11 +38,30 @@ function set(text, escaped, why = '') {
   escapes.disabled = box.readOnly;
 }
 
+// begin is called for new content, which the user has not edited yet.
+function begin(bytes) {
+  put = bytes;
+  uploaded = false;
+  dropDraft();
+}
+
+// keepingText calls replace, and then restores the text that the user has typed, or the chosen file.
+export function keepingText(replace) {
+  const before = { text: box.value, escaped: escapes.checked, why: box.readOnly ? box.placeholder : '', put, uploaded, edited: hasDraft() };
+  replace();
+  if (!before.edited) return;
+  if (before.why) set('', false, before.why);
+  box.value = before.text;
+  escapes.checked = before.escaped && !escapes.disabled;
+  ({ put, uploaded } = before);
+  keepDraft();
+}
+
 // showValue shows bytes as text, with escapes if they are not plain text. Line feeds are line breaks in both cases.
 export function showValue(bytes) {
   const text = textOf(bytes);
   set(text ?? escape(bytes, '\n"'), text === null);
-  put = bytesOf;
+  begin(bytesOf);
 }
 
 // showLines shows text that has escapes of its own, such as the fields of an entry. If it is fixed, PUT has nothing to
@@ -50,16 +71,21 @@ export function showLines(text, fixed, example = '') {
   box.placeholder = example;
   box.readOnly = fixed;
   escapes.disabled = true;
-  put = fixed ? null : bytesOf;
+  begin(fixed ? null : bytesOf);
 }
 
 // clearValue shows no value. PUT then has nothing to store.
 export function clearValue(why) {
   set('', false, why);
-  put = null;
+  begin(null);
 }
 
 export const canPut = () => put !== null;
+
+export const isBlank = () => box.value === '' && !uploaded;
+
+// isUpload reports whether the form holds a file that is not stored yet.
+export const isUpload = () => uploaded && hasDraft();
 
 // valueToPut returns bytes or a file. It throws an error if an escape is wrong.
 export const valueToPut = () => put();
@@ -75,6 +101,11 @@ export async function receive(answer) {
   return bytes.length > maxShownBytes ? { length: bytes.length } : { length: bytes.length, bytes };
 }
 
+function fail(text) {
+  byID('outcome').dataset.mood = 'critical';
+  say(byID('outcome'), text);
+}
+
 escapes.addEventListener('change', () => {
   escapes.checked = !escapes.checked; // the text was not converted
   try {
@@ -82,21 +113,22 @@ escapes.addEventListener('change', () => {
     const text = textOf(bytes);
     if (!escapes.checked) set(escape(bytes, '\n"'), true);
     else if (text !== null) set(text, false);
-    else say(byID('outcome'), 'The value has bytes that only escapes can show.');
+    else fail('The value has bytes that only escapes can show.');
   } catch (problem) {
-    say(byID('outcome'), problem.message);
+    fail(problem.message);
   }
 });
 
 byID('file').addEventListener('change', async (event) => {
   const [file] = event.target.files;
-  if (!file) return;
+  event.target.value = ''; // allows to choose the same file again
+  if (!file || (!isBlank() && !await mayDropDraft())) return;
   if (file.size > maxShownBytes) {
     clearValue(`${file.name}, ${size(file.size)}: press Save to store it.`);
     put = () => file;
   } else {
     showValue(new Uint8Array(await file.arrayBuffer()));
   }
-  event.target.value = ''; // allows to choose the same file again
+  uploaded = true;
   box.dispatchEvent(new Event('input', { bubbles: true }));
 });
