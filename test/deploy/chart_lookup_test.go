@@ -12,29 +12,50 @@ import (
 	"testing"
 
 	core "k8s.io/api/core/v1"
+	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// discovery is what Helm needs of an API server to look up the chart's objects, by path.
-var discovery = map[string]string{
-	"/version": `{"major": "1", "minor": "35", "gitVersion": "v1.35.0"}`,
-	"/api":     `{"kind": "APIVersions", "versions": ["v1"]}`,
-	"/apis":    `{"kind": "APIGroupList", "groups": []}`,
-	"/api/v1": `{"kind": "APIResourceList", "groupVersion": "v1", "resources": [
-		{"name": "secrets", "kind": "Secret", "namespaced": true}, {"name": "configmaps", "kind": "ConfigMap", "namespaced": true}]}`,
-	"/apis/apps/v1": `{"kind": "APIResourceList", "groupVersion": "apps/v1", "resources": [
-		{"name": "statefulsets", "kind": "StatefulSet", "namespaced": true}]}`,
+// discovery returns what Helm needs of an API server to look up and map the chart's objects, by path.
+func discovery() map[string]any {
+	paths := map[string]any{
+		"/version": map[string]string{"major": "1", "minor": "35", "gitVersion": "v1.35.0"},
+		"/api":     meta.APIVersions{Versions: []string{"v1"}},
+	}
+	var groups meta.APIGroupList
+	for version, kinds := range map[string]string{
+		"v1": "Secret ConfigMap Service ServiceAccount Pod", "apps/v1": "StatefulSet", "batch/v1": "Job",
+		"policy/v1": "PodDisruptionBudget", "networking.k8s.io/v1": "NetworkPolicy",
+		"rbac.authorization.k8s.io/v1": "Role RoleBinding",
+	} {
+		list := meta.APIResourceList{GroupVersion: version}
+		for kind := range strings.FieldsSeq(kinds) {
+			resource := meta.APIResource{Name: strings.ToLower(kind) + "s", Kind: kind, Namespaced: true}
+			list.APIResources = append(list.APIResources, resource)
+		}
+		group, _, isNamed := strings.Cut(version, "/")
+		if !isNamed {
+			paths["/api/v1"] = list
+			continue
+		}
+		only := meta.GroupVersionForDiscovery{GroupVersion: version, Version: "v1"}
+		groups.Groups = append(groups.Groups, meta.APIGroup{Name: group, Versions: []meta.GroupVersionForDiscovery{only}, PreferredVersion: only})
+		paths["/apis/"+version] = list
+	}
+	paths["/apis"] = groups
+	return paths
 }
 
 // connectedTo starts an API server with objects, by paths such as "secrets/db-katakv". It returns the arguments with
 // which Helm renders as it would for an installation there.
 func connectedTo(t *testing.T, objects map[string]any) []string {
 	t.Helper()
+	paths := discovery()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		object := objects[filepath.Base(filepath.Dir(r.URL.Path))+"/"+filepath.Base(r.URL.Path)]
 		switch {
-		case discovery[r.URL.Path] != "":
-			_, _ = fmt.Fprint(w, discovery[r.URL.Path])
+		case paths[r.URL.Path] != nil:
+			_ = json.NewEncoder(w).Encode(paths[r.URL.Path])
 		case strings.HasSuffix(r.URL.Path, "/secrets"):
 			_, _ = fmt.Fprint(w, `{"apiVersion": "v1", "kind": "SecretList", "items": []}`)
 		case object != nil:
@@ -47,7 +68,7 @@ func connectedTo(t *testing.T, objects map[string]any) []string {
 	config := filepath.Join(t.TempDir(), "config")
 	must(t, os.WriteFile(config, fmt.Appendf(nil, `{"current-context": "a", "contexts": [{"name": "a", "context": {"cluster": "a"}}],
 		"clusters": [{"name": "a", "cluster": {"server": %q}}]}`, server.URL), 0o600))
-	return []string{"--dry-run=server", "--kubeconfig", config}
+	return []string{"--dry-run=server", "--disable-openapi-validation", "--take-ownership", "--kubeconfig", config}
 }
 
 func TestChartNeverReplacesGeneratedSecrets(t *testing.T) {
@@ -60,11 +81,11 @@ func TestChartNeverReplacesGeneratedSecrets(t *testing.T) {
 			t.Errorf("%s without an API server: got %v, %.300s, want %q", values, err, out, want)
 		}
 	}
-	first, live := render(t, "--set=tls.enabled=true"), map[string]any{}
+	first, live := renderWith(t, append(connectedTo(t, nil), "--set=tls.enabled=true")...), map[string]any{}
 	for name, secret := range first.secrets {
 		live["secrets/"+name] = secret
 	}
-	second := renderOffline(t, append(connectedTo(t, live), "--set=tls.enabled=true")...)
+	second := renderWith(t, append(connectedTo(t, live), "--set=tls.enabled=true")...)
 	if len(first.secrets) != 2 || fmt.Sprint(second.secrets) != fmt.Sprint(first.secrets) {
 		t.Errorf("an upgrade changes the secrets from %v to %v", first.secrets, second.secrets)
 	}
@@ -72,7 +93,7 @@ func TestChartNeverReplacesGeneratedSecrets(t *testing.T) {
 
 func TestChartLimitsTheLevelBeforeTheRollout(t *testing.T) {
 	const values = "--set=auth.password=a,clusterSettings.max-feature-level=16,image.tag="
-	installed := renderOffline(t, values+"1")
+	installed := renderWith(t, values+"1")
 	running := map[string]any{"configmaps/db-katakv": installed.peers, "statefulsets/db-katakv": installed.nodes}
 	for name, test := range map[string]struct {
 		args []string
@@ -84,7 +105,7 @@ func TestChartLimitsTheLevelBeforeTheRollout(t *testing.T) {
 		"a recovery":     {append(connectedTo(t, map[string]any{"configmaps/db-katakv": installed.peers}), values+"2"), false},
 		"no limit":       {[]string{values + "2,clusterSettings.max-feature-level=0"}, false},
 	} {
-		job := renderOffline(t, test.args...).levelJob
+		job := renderWith(t, test.args...).levelJob
 		limits := func(c core.Container) bool { return slices.Contains(c.Args, "max-feature-level=16") }
 		got := job.Annotations["helm.sh/hook"] == "pre-upgrade" && slices.ContainsFunc(job.Spec.Template.Spec.Containers, limits)
 		if got != test.want {

@@ -70,11 +70,11 @@ type release struct {
 // render renders the chart as the release "db". A field that Kubernetes does not know is an error.
 func render(t *testing.T, args ...string) *release {
 	t.Helper()
-	return renderOffline(t, append(connectedTo(t, nil), args...)...)
+	return renderWith(t, append([]string{"--set=auth.existingSecret=password"}, args...)...)
 }
 
-// renderOffline is render without an API server, unless the arguments name one.
-func renderOffline(t *testing.T, args ...string) *release {
+// renderWith is render without a default for the password.
+func renderWith(t *testing.T, args ...string) *release {
 	t.Helper()
 	text := run(t, kubernetesTool(t, "helm", append([]string{"template", "db", chart, "-n", namespace}, args...)...))
 	r := &release{services: map[string]*core.Service{}, secrets: map[string]*core.Secret{}}
@@ -160,7 +160,7 @@ func TestChartObjectsFitTogether(t *testing.T) {
 }
 
 func TestChartPodForCommands(t *testing.T) {
-	r := render(t, "--set=cli.memory=2Gi,tls.enabled=true")
+	r := render(t, "--set=cli.memory=2Gi,tls.enabled=true,tls.existingSecret=a")
 	pod := r.cli.Spec.Template
 	if !selects(r.cli.Spec.Selector.MatchLabels, pod.Labels) || selects(r.nodes.Spec.Selector.MatchLabels, pod.Labels) {
 		t.Errorf("a pod with the labels %v must belong to the deployment, and must not count as a node", pod.Labels)
@@ -315,7 +315,7 @@ func TestChartRefusals(t *testing.T) {
 		"archive.url=bucket":                      "url",
 		"nodeSettings.peers=a":                    "managed by the chart",
 	} {
-		out, err := kubernetesTool(t, "helm", append([]string{"template", chart, "--set", values}, connectedTo(t, nil)...)...).CombinedOutput()
+		out, err := kubernetesTool(t, "helm", "template", chart, "--set=auth.existingSecret=b", "--set", values).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), want) {
 			t.Errorf("%s: got %v, %.300s, want %q", values, err, out, want)
 		}
