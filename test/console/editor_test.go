@@ -189,6 +189,16 @@ func testBusyKeys(e editor) {
 	e.answer("Delete", true)
 	insist("Deleted")
 	e.want("0", "EXISTS", "k")
+
+	e.node.command(e.t, "HSET", "k", "a", "1", "b", "2")
+	e.get("k", "hash")
+	e.node.command(e.t, "HSET", "k", "c", "3")
+	chooseItem(e.tab, 0)
+	e.click("#remove")
+	e.answer("Remove", true)
+	e.waitText("#insist", "remove anyway")
+	chooseItem(e.tab, 1)
+	e.wait("the offer does not pass to another item", `!document.getElementById('insist')`)
 }
 
 func testDrafts(e editor) {

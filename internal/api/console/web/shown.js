@@ -90,7 +90,8 @@ export function offer() {
 
 for (const kind of ['input', 'refilled']) {
   byID('store').addEventListener(kind, () => {
-    if (byID('outcome').dataset.mood === 'good') tell(''); // it was about the earlier content
+    // A success was about the earlier content, and an offer to insist about the earlier item.
+    if (byID('outcome').dataset.mood === 'good' || (kind === 'refilled' && byID('insist'))) tell('');
     offer();
   });
 }
