@@ -43,6 +43,8 @@ type Cluster struct {
 	mu sync.Mutex
 	// known has the last report of each other member, or the one that is expected after a request.
 	known map[katakv.NodeID]Report
+	// lastSave is the last LASTSAVE that any member has given a client. No member's file was older then.
+	lastSave time.Time
 }
 
 // NewCluster returns the cluster of a saver and the other members.
@@ -152,7 +154,19 @@ func (c *Cluster) Answer(request Request) Report {
 		_, others := c.members.Nodes()
 		c.expect(request, others)
 	}
+	c.noteLastSave(request.LastSave)
 	return c.Local.Answer(request)
+}
+
+// noteLastSave notes a result of LASTSAVE, unless it is zero, and reports whether it differs from the one before.
+func (c *Cluster) noteLastSave(saved time.Time) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	isNews := !saved.IsZero() && !saved.Equal(c.lastSave)
+	if isNews {
+		c.lastSave = saved
+	}
+	return isNews
 }
 
 // expect notes that members have got a request, so that their silence is not taken for its success.
@@ -171,7 +185,18 @@ func (c *Cluster) Status(ctx context.Context) Status {
 	if len(others) == 0 {
 		return c.Local.Status()
 	}
-	answers := c.askAll(ctx, others)
+	status := c.mergeAnswers(self, others, c.askAll(ctx, others, Request{}))
+	// The others may have an older report of a member that fails next. Their LASTSAVE would then go back, and a script
+	// would take that change for the success of its BGSAVE.
+	isNews := c.noteLastSave(status.Saved)
+	if isNews {
+		c.askAll(ctx, others, Request{LastSave: status.Saved})
+	}
+	return status
+}
+
+// mergeAnswers returns the status of the cluster, given the answers of the other members.
+func (c *Cluster) mergeAnswers(self katakv.NodeID, others []katakv.NodeID, answers []*Report) Status {
 	reports := []memberReport{{self, c.Local.Answer(Request{})}}
 	status, firstSaved := c.Local.Status(), c.Local.savedAtStart()
 	c.mu.Lock()
@@ -188,6 +213,10 @@ func (c *Cluster) Status(ctx context.Context) Status {
 		if report.Saved.IsZero() { // nothing is known, so LASTSAVE stays as it was
 			report.Saved = firstSaved
 		}
+		isOutdated := err != nil && report.Saved.Before(c.lastSave)
+		if isOutdated {
+			report.Saved = c.lastSave
+		}
 		if report.Role != RoleNoFiles {
 			reports = append(reports, memberReport{node, report})
 		}
@@ -195,11 +224,11 @@ func (c *Cluster) Status(ctx context.Context) Status {
 	return merge(status, reports)
 }
 
-func (c *Cluster) askAll(ctx context.Context, nodes []katakv.NodeID) []*Report {
+func (c *Cluster) askAll(ctx context.Context, nodes []katakv.NodeID, request Request) []*Report {
 	reports := make([]*Report, len(nodes))
 	var group sync.WaitGroup
 	for i, node := range nodes {
-		group.Go(func() { reports[i] = c.members.Ask(ctx, node, Request{}) })
+		group.Go(func() { reports[i] = c.members.Ask(ctx, node, request) })
 	}
 	group.Wait()
 	return reports
@@ -214,7 +243,7 @@ func (c *Cluster) AwaitTurn(ctx context.Context) {
 	}
 	isIdle := func(r *Report) bool { return r == nil || !r.Saving && !r.Rewriting }
 	clock.Poll(ctx, memberInterval, func() bool {
-		busy := slices.DeleteFunc(c.askAll(ctx, others[:position]), isIdle)
+		busy := slices.DeleteFunc(c.askAll(ctx, others[:position], Request{}), isIdle)
 		return len(busy) < maxSavingMembers
 	})
 }

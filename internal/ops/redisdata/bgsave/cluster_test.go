@@ -158,6 +158,37 @@ func TestLastSaveChangesWithTheLastMember(t *testing.T) {
 	}
 }
 
+// TestLastSaveOutlivesAMember reads LASTSAVE on one member, and after a crash on the others, which have not heard of
+// the last snapshot from the crashed one. A script would take any other time for the success of its BGSAVE.
+func TestLastSaveOutlivesAMember(t *testing.T) {
+	for asked := range 3 {
+		synctest.Test(t, func(t *testing.T) {
+			all := startMembers(t, 3)
+			for _, m := range all {
+				m.cluster.Load().Status(t.Context())
+				close(m.host.results)
+			}
+			err := all[0].cluster.Load().Save(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			before := all[asked].cluster.Load().Status(t.Context()).Saved
+			all[0].answerWith(nil)
+			_, err = all[1].cluster.Load().Background(t.Context(), false)
+			if err == nil {
+				t.Fatal("BGSAVE has succeeded without a member")
+			}
+			settle()
+			for _, m := range all[1:] {
+				got := m.cluster.Load().Status(t.Context()).Saved
+				if !got.Equal(before) {
+					t.Errorf("node %v has %v, after node %d had %v", m.id, got, asked+1, before)
+				}
+			}
+		})
+	}
+}
+
 func TestMembersTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all := startMembers(t, maxSavingMembers+1)

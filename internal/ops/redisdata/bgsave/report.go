@@ -27,6 +27,8 @@ type Request struct {
 	// Percentage is the argument of actionPercentage, and Hold that of actionBackground.
 	Percentage int64
 	Hold       Hold
+	// LastSave, unless zero, is what the sender is about to give a client as LASTSAVE.
+	LastSave time.Time
 }
 
 // Hold keeps LASTSAVE from changing until all members have completed a BGSAVE.
