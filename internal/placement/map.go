@@ -95,7 +95,7 @@ const (
 // OrDefault returns d, or the default if d is empty.
 func (d PlainDatabase0) OrDefault() PlainDatabase0 { return cmp.Or(d, DatabaseSpread) }
 
-// StrongReads is the method by which strong reads are answered; see docs/decisions/0019.
+// StrongReads is the method by which strong reads are answered; see package liveness.
 type StrongReads string
 
 // The methods. An empty value means StrongReadsLease.

@@ -21,7 +21,18 @@
 // although they are alive. Isolated pauses do not extend the timeout.
 //
 // The answer to a probe carries a lease grant: the answering node will not vote against leaders on the probing node for
-// as long as its timeout. Leases rely only on the first FirmGrant of that time. A refused connection ends the rest.
+// as long as its timeout. Leases rely only on the first FirmGrant of that time. A refused connection ends the rest. A
+// majority of grants is a leader's lease, which saves a strong read its round trip. Leases assume that clocks run at
+// nearly the same rate.
+//
+// # Trade-offs
+//
+// Raft's own timers are unsuitable. A failover within 300 ms needs too many heartbeats if each shard sends its own, and
+// a paused process does not notice the ticks that it has missed.
+//
+// A failover waits for the grants to end, which takes up to 10 s on a CPU-starved node. Longer timeouts for all nodes
+// would delay every failover. A separate thread for probes would starve too, or answer while the cores hang. Elections
+// under full load, or high values of katakv_probe_gap_seconds, indicate that the timeouts are wrong.
 //
 // # Concurrency
 //

@@ -39,6 +39,17 @@
 //     longer ago than their bound. What this replica cannot answer in time it refuses with CodeNotLeader.
 //   - The age in a completion is never lower than the real age of its replies.
 //
+// # Raft library
+//
+// Consensus is go.etcd.io/raft/v3, at least v3.7.0, through RawNode with AsyncStorageWrites, PreVote and CheckQuorum.
+// Unlike hashicorp/raft, it opens no files and starts no goroutines, so a whole cluster can run from a seed. The log,
+// transport, snapshots, liveness and leases are KataKV's own.
+//
+// HasReady and Ready allocate, so a pass calls each once per changed shard. Election timeouts come from
+// crypto/rand.Reader, which the simulator replaces. After an upgrade of the library, check the behaviors that
+// docs/internals/protocols.md lists, and that simulated runs are unchanged. Reconsider the choice if RawNode dominates
+// CPU profiles.
+//
 // # Concurrency
 //
 // A Replica is plain data with one caller, its core. It holds no goroutine, lock, clock or file.

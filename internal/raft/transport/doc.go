@@ -30,6 +30,26 @@
 // TLS is added by [Config].Listener and [Config].Dial: see package tlsconfig. Connections that TLS refuses are logged
 // like others.
 //
+// # Authentication
+//
+// A peer can read and change everything, and most users set a password but no cluster secret or certificates. So the
+// handshake (authenticate.go) requires a credential whenever the default user cannot run ACL SETUSER without a
+// password.
+//
+//   - Members prove the cluster key to each other, by a TLS handshake with a CA that is derived from it. The key is
+//     random, and is in the cluster map from the cluster's creation or upgrade. So a node that is down while the
+//     password is set or changed can return.
+//   - A node without the key sends a user's password, and gets the map when it joins. Wrong passwords are throttled.
+//     Nothing is derived from the password, which could then be guessed offline.
+//   - Admin requests between members stay within that TLS session, because their answers contain the key. Raft traffic
+//     bypasses it, and so has no extra cost.
+//   - Without a credential, a process gets only a node's ids, addresses and version, which it needs to decide what to
+//     do.
+//
+// Like a client's password without TLS, this does not resist an attacker who can read or change network traffic, or who
+// poses as a member to a joining node. The key is never replaced, so whoever had full access before the password was
+// set may have kept it. A cluster secret or certificates have neither weakness.
+//
 // # Concurrency
 //
 // Every method of Transport may be called from any goroutine, also from within a Handler, except that a Handler must

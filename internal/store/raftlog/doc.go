@@ -42,7 +42,23 @@
 // New segments are zeroed files or recycled old segments, so that the sync of an append need not write metadata. One
 // KiB and its fdatasync on ext4 (BenchmarkPreallocation): no preparation 0.20 ms, fallocate 0.20 ms (it leaves
 // unwritten extents, each converted through the journal), zeroed 0.14 ms, recycled 0.14 ms. Recycling saves the
-// zeroing, so removed segments are kept as spares. A log that has none zeroes one in small steps, before it needs it.
+// zeroing, so two to eight removed segments are kept as spares. A log that has none zeroes one in small steps, before
+// it needs it. Each batch names its segment, so recovery skips the old records of a recycled one. Preparation gains
+// nothing on btrfs and ZFS.
+//
+// # Direct writes
+//
+// All shards of a core share one sync per batch. The log uses Pebble's vfs, so that simulated crashes hit it and the
+// engine alike.
+//
+// fdatasync blocks a thread, which Go's scheduler notices so late that a node with one CPU idles. So on ext4 and XFS, a
+// [disk.SyncedWriter] submits a direct, synchronous write (O_DIRECT, O_DSYNC) with io_submit, and Go's poller waits for
+// it. Batches are copied into aligned memory for that, and new entries are not in the page cache. The log falls back to
+// fdatasync for batches over 1 MiB, on other file systems, and where the kernel refuses; strace -c shows which is in
+// use.
+//
+// RWF_DSYNC and blocking direct writes cost as much as fdatasync. io_uring is no faster, and containers usually forbid
+// it. io_submit as a raw system call saves CPU time, but hangs the whole process on a frozen file system.
 //
 // # Concurrency
 //
