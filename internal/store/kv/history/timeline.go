@@ -14,7 +14,7 @@ import (
 
 // When all nodes are rolled back to a disk snapshot, log indexes and Raft terms are used a second time, for other
 // changes. Timelines tell the two uses apart. Each leader of a shard with a history starts a timeline with a random id,
-// so an index and the id of its timeline identify the whole log up to that index. See docs/decisions/0054.
+// so an index and the id of its timeline identify the whole log up to that index.
 //
 //	index      11  12  13 | 14  15  16 | 17
 //	term        2   2   2 |  3   3   3 |  4       14 and 17 are Raft's empty entries; 15 starts timeline b
