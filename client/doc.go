@@ -15,10 +15,6 @@
 // A [Client] keeps a bounded number of connections to each node. Any number of goroutines may use it; under load, their
 // quick commands share connections. Close it in the end.
 //
-// The client checks the nodes and fetches the map in the background, about once a second and whenever a node does not
-// answer. So it avoids a node that hangs however short the deadlines of its calls are, and follows the cluster while it
-// is idle.
-//
 // # Outcomes
 //
 // A command that returns nil was applied. Every error matches exactly one of the two other outcomes:
@@ -132,6 +128,26 @@
 // [Commands.MGet], [Commands.MSet], [Commands.Delete] and [Commands.Exists] take many keys. A [Batch] holds any
 // commands and executes them in few exchanges, with all nodes in parallel. [Commands.Do] executes commands for which
 // the client has no method.
+//
+// # Failure detection
+//
+// A node that hangs keeps its connections open, so only time reveals it. The client checks the nodes and fetches the
+// map in the background. So it avoids such a node however short the deadlines of its calls are, and follows the cluster
+// while it is idle.
+//
+//   - A node is suspect once a connection has failed, or after 250 ms in which it has answered none of its requests. A
+//     probe then checks it, and any answer clears the suspicion. Real calls are not used for that, since some would
+//     fail for as long as the node hangs.
+//   - Where several nodes will do, calls prefer healthy ones, then those that report cluster_state:fail.
+//   - A call for a suspect leader waits unsent for the probe or a new leader, and refreshes the map every 50 ms. So its
+//     write is not left in doubt. After a failed probe the call is sent anyway.
+//   - Calls that were sent before the suspicion wait for their deadline or [Config].AttemptTimeout. Ending attempts at
+//     a fraction of the deadline would abort slow commands that were about to succeed.
+//   - A request for the map goes to a further node every 25 ms, until one answers.
+//   - A monitor probes all nodes and fetches the map once a second, or every 20 ms times the number of slot ranges if
+//     that is longer. So even an idle client keeps a connection to each node and sends it small requests, which can add
+//     up with many thousand clients. A node is drained for 2 s before its removal, so the client learns the successors
+//     in time.
 //
 // # One connection
 //

@@ -8,7 +8,8 @@
 //	return buildReport(l.Context(), l.Token())
 //
 // A lock is one key with a TTL, whose value is unique to its holder. The holder renews it in the background, so it
-// expires only if that process ends or is cut off. Waiters watch the key. They get the lock in no particular order.
+// expires only if that process ends or is cut off. Waiters watch the key. They get the lock in no particular order: a
+// fair queue would need a key and renewals for each waiter.
 //
 // An election is a lock whose holder is the leader: each candidate calls [Acquire] with its name, and others call
 // [Observe] or [CurrentHolder].
@@ -20,6 +21,8 @@
 //
 //   - For keys in this cluster, add [Lock.Guard] to a transaction.
 //   - For another system, send [Lock.Token] along, and have it reject a token below the highest that it has seen.
+//
+// The guard compares the holder's value, not the revision, which each renewal changes.
 //
 // # Concurrency
 //

@@ -1,6 +1,6 @@
 // Package keyrange describes ranges of keys, and encodes the records in them. Nodes and the Go client share it.
 //
-// Keys are ordered as byte strings. See docs/decisions/0111-ranges.md.
+// Keys are ordered as byte strings. Package listing reads ranges from the shards.
 //
 // # Concurrency
 //

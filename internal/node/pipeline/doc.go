@@ -20,7 +20,25 @@
 //	parallel  one command, or those of a client that needs no order between shards
 //
 // The sequence also repeats reads that found their shards in different states, and scripts that need keys of other
-// shards. docs/decisions/0059-pipeline-order.md has the reasons.
+// shards.
+//
+// # Design
+//
+// Applications rely on Redis's order: they store a job and queue its id without waiting in between. Running the shards
+// of a pipeline in parallel would break that, and waiting for each command would cost a consensus round per command.
+//
+//   - Reads are validated as for MGET. Those after the first changed key are repeated.
+//   - More than three stages with writes are joined. If a shard refuses the transaction, it is halved until each
+//     command has its own reply. Package coordinator keeps the resulting conflicts cheap.
+//   - A complete MULTI block counts as one command. Otherwise clients that share a connection would get one transaction
+//     per round.
+//   - Long runs of one write command are ordered too, because the node cannot tell a bulk load from data that is
+//     followed by its flag. A loader opts out with KATA ORDER PER-SHARD.
+//   - If a node's transactions queue for long, the [Limiter] executes short pipelines shard by shard for a while. That
+//     has a lower peak throughput, but does not collapse under overload.
+//
+// A joined stage logs its values twice and executes its commands twice. It fails as a whole if one of its shards is
+// unavailable. Writes with request ids cannot be joined, so they take a round for each switch of shards.
 //
 // # Concurrency
 //

@@ -13,11 +13,11 @@ import (
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
-// A leader's side of the snapshots that listings read (docs/decisions/0106). It pins a state without prepared
-// participants, and later confirms that the state is still current. To make that likely, a hold delays writes and
-// refuses participants in between. Steps of the commit protocol pass, so that open transactions can finish.
+// A leader's side of the snapshots that listings read (package pinning). It pins a state without prepared participants,
+// and later confirms that the state is still current. To make that likely, a hold delays writes and refuses
+// participants in between. Steps of the commit protocol pass, so that open transactions can finish.
 //
-// A hold for searches (docs/decisions/0108) only refuses participants, and has no pin.
+// A hold for searches (package gather) only refuses participants, and has no pin.
 
 // maxPins bounds the pins of a shard, because each keeps old memtables in memory. A further pin replaces the oldest,
 // which usually belongs to a client that reads its listing slowly.

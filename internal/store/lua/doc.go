@@ -11,6 +11,13 @@
 //
 // These parts of Lua are left out: files, processes, the debug library, and string.dump. Go collects the garbage.
 //
+// Go cannot attribute garbage to a script. So memory is measured by marking what the script can reach, whenever it has
+// allocated a quarter more. That misses a result that is only an operand of an unfinished expression.
+//
+// KataKV has its own interpreter because yuin/gopher-lua can neither interrupt a script nor limit its memory, and
+// differs from Redis in the order of pairs and in number formats. Interpreters with limits implement later versions of
+// Lua.
+//
 // # Concurrency
 //
 // A [Chunk] never changes: any number of goroutines may run it at the same time. The same holds for a frozen [Table]. A

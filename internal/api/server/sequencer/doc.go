@@ -53,6 +53,21 @@
 //     and precedes later commands: it makes the output due. So do held pushes before a command that changes the
 //     protocol or ends subscriptions.
 //
+// # Design
+//
+// A connection's work runs on three kinds of goroutines, because waking one costs as much as a small command. With a
+// code path for each, every rule of order would have to hold on every path. So one driver performs all effects. A
+// goroutine that must not block stops at the first effect that might, and the connection's own goroutine continues from
+// there (handover.go in package server).
+//
+// Handlers of control commands are sequential code that may block. They ask the sequencer for a flush, a sync or the
+// end of a pause, and perform what it returns. As state machines, more than a hundred handlers would be much harder to
+// read.
+//
+// The driver waits only through a Transport. The simulator implements that with coroutines, and so runs the sequencer,
+// the driver, the hand-overs and the handlers unchanged. It does not run the goroutines of blocking commands and of the
+// queue of pushed messages.
+//
 // # Concurrency
 //
 // None. The driver passes a sequencer between goroutines, but only one uses it at a time.

@@ -14,7 +14,7 @@ import (
 )
 
 // A pin is a state of a shard that its leader keeps for later reads. The pins of several shards form the snapshot of a
-// listing: see docs/decisions/0106. Searches use only the hold of this protocol: see docs/decisions/0108.
+// listing: see package pinning. Searches use only the hold of this protocol: see package gather.
 
 const (
 	// PinLife is how long a leader keeps a pin that is neither read nor confirmed.
