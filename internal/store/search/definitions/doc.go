@@ -1,5 +1,5 @@
 // Package definitions keeps the definitions and aliases of all search indexes in one replicated hash. A [Catalog] is a
-// copy of it, and an [Edit] changes it by compare-and-swap. See docs/decisions/0079.
+// copy of it, and an [Edit] changes it by compare-and-swap. Package queries has the reasons.
 //
 //	field                       value
 //	'i' database (1 B) name     ID (uvarint), then the arguments of FT.CREATE, each after its length

@@ -2,10 +2,10 @@ package gather
 
 import "github.com/katakv/katakv"
 
-// An atomic round sees no part of a cross-shard transaction (docs/decisions/0108). Each shard gets a settled index:
-// that of an entry which was committed before the round was sent to any shard. It answers only if it has applied no
-// transaction to the documents after that entry. Every transaction in any view was then prepared on all its shards
-// before their read barriers, which wait for it.
+// An atomic round sees no part of a cross-shard transaction. Each shard gets a settled index: that of an entry which
+// was committed before the round was sent to any shard. It answers only if it has applied no transaction to the
+// documents after that entry. Every transaction in any view was then prepared on all its shards before their read
+// barriers, which wait for it.
 //
 // Otherwise the shard is overtaken, and replies with a newer index. The round then has another pass.
 

@@ -7,7 +7,7 @@ import (
 )
 
 // transactions bounds the Raft indexes at which a shard has applied cross-shard transactions. A search checks by these
-// that it sees no part of one (docs/decisions/0108). A bound that is too high only makes a search ask again.
+// that it sees no part of one (package gather). A bound that is too high only makes a search ask again.
 //
 // Invariant: the bounds are indexes of committed entries, and rise before the engine shows a transaction.
 type transactions struct {
