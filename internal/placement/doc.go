@@ -23,6 +23,24 @@
 // Other packages agree on changes (the meta shard), distribute maps (node), and know which replicas lead at the moment
 // (router).
 //
+// # Placement by bytes
+//
+// Replica counts say little if hash tags make shards unequal, or disks differ. A rebuild that ignores free space turns
+// the loss of one node into full disks on all others. So nodes gossip their disks, and the planner takes these
+// measurements.
+//
+//   - While shards and disks are alike, a minimum-cost flow places replicas exactly.
+//   - Otherwise a greedy packing repairs, relieves disks that are short of space, and evens out their utilization.
+//   - Every move must fit. One that is needed and fits nowhere waits, and is reported. A shard with two replicas and
+//     working disks is better than three full disks.
+//   - Capacities are continuous, and a tolerance keeps similar disks equal. Weights in coarse steps would have to be
+//     stored, or flip at each boundary. A cluster whose data does not change must show no even-disks moves.
+//   - Only leaders follow load. Moving replicas would copy data for a condition that changes within minutes.
+//
+// The packing is not optimal. Nodes that hold one very large shard give up all others, and so take less of their load.
+// Sizes exclude search indexes and history, which only the free space reveals. Nodes that share one file system each
+// count all its free space.
+//
 // # Concurrency
 //
 // A *Map is immutable once built: goroutines may share it. To change it, make another.

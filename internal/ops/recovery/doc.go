@@ -7,6 +7,18 @@
 //
 // The same reports always give the same plan, so a lost plan can be made again.
 //
+// # Choosing survivors
+//
+//   - For each shard, the log with the highest last term, then index, wins: it has every committed entry that any
+//     survivor has. All of it counts, since nobody can tell what was committed.
+//   - The newest cluster map of any node is used, so the meta shard needs no survivor.
+//   - A replica from before a split can continue as the new shard. If the split was committed, no log without it ends
+//     as late. If not, the new shard never ran.
+//   - Each shard begins with one voter, because it is hard to prove that a second survivor is close enough.
+//
+// Recovery is offline: all nodes must stop, even if only a few shards are lost. The new state is built beside the old
+// one, and replacing the file IDENTITY commits it.
+//
 // # The new cluster
 //
 // The plan creates another cluster. Its id is derived from the old id and the reports. Nodes of different clusters do

@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
-// A leader's side of a consistent snapshot of all shards (docs/decisions/0034). While the shard is frozen, the leader
+// A leader's side of a consistent snapshot of all shards (package consistentcut). While the shard is frozen, the leader
 // rejects new participants of transactions and, from the second round on, holds back all writes. The freeze only makes
 // an attempt likely to succeed. Correctness rests on the replies, so a freeze may end at any time.
 

@@ -14,7 +14,7 @@ const MaxFreeze = 3200 * time.Millisecond
 // SnapshotID identifies a consistent snapshot of all shards. It is positive.
 type SnapshotID int64
 
-// SnapshotRound is one of the rounds in which a consistent snapshot is taken. See docs/decisions/0034.
+// SnapshotRound is one of the rounds in which a consistent snapshot is taken. See package consistentcut.
 type SnapshotRound uint16
 
 // The rounds. The first three are in order. Every reply comes with the shard's applied index.
