@@ -8,8 +8,8 @@
 // traffic: it accepts connections with and without TLS, and connects without TLS to nodes that do not support it. It
 // exists so that a running cluster can be changed to TLS node by node, with the same addresses and no failed request. A
 // connection that begins with the byte 0x16 speaks TLS. Nodes dial with TLS first, and again without it if the peer has
-// none, but never because a certificate was refused. crypto/tls writes into a buffer of this package, so that no write
-// blocks.
+// none, but never because a certificate was refused. Package socket buffers the output of crypto/tls, so that a write
+// need not block.
 //
 // Between nodes, both sides need a certificate of the authority that is valid for servers and for clients. The
 // certificate of the accepting node must also have the name that was dialled. Certificates of clients are valid for

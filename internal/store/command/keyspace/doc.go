@@ -12,7 +12,7 @@
 // scripts and transactions, a large slot is therefore scanned by name (scan_names.go). In database 0, KEYS and SCAN
 // MATCH seek to the literal prefix of the pattern in each slot. Other databases read every key.
 //
-// docs/reference/redis.md has the two cases in which a scan can miss keys.
+// docs/reference/redis.md has the cases in which a scan can miss keys.
 //
 // # Concurrency
 //

@@ -5,9 +5,10 @@
 //
 // A cursor cycles over the keys of the database, and reads a group of them at a time. The keys are ranked by the
 // eviction policy, and those that reach a threshold, which the previous cycle has set, are the victims. The threshold
-// is chosen so that an eighth of the keys reach it. Ranks are points in time, not ages, or all keys would reach the
-// threshold after a pause. Once the excess is above 1/32 of the limit, the worst keys of each group go regardless. A
-// victim whose data is not in memory waits in a queue for a warm-up.
+// is chosen so that an eighth of the keys reach it, or a quarter of large values under the shared limit, or the
+// fraction that must be freed if that is more. Ranks are points in time, not ages, or all keys would reach the
+// threshold after a pause. Once more than 1/32 of the bytes must be freed and the entry's search budget is spent, the
+// worst keys of each group go regardless. A victim whose data is not in memory waits in a queue for a warm-up.
 //
 // All databases may share one limit. Package quota then decides how much each shard evicts. Within a shard, the keys of
 // all databases compete by the eviction policy, as in Redis.
