@@ -15,6 +15,9 @@
 // A [Client] keeps a bounded number of connections to each node. Any number of goroutines may use it; under load, their
 // quick commands share connections. Close it in the end.
 //
+// The read level and session are sent with each command, because the state of a connection would leak into the next
+// call. A quick command waits at most 1 ms for a shared connection, so that one shard's election delays no other calls.
+//
 // # Outcomes
 //
 // A command that returns nil was applied. Every error matches exactly one of the two other outcomes:
