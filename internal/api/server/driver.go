@@ -1,6 +1,8 @@
 package server
 
 import (
+	"time"
+
 	"github.com/katakv/katakv/internal/api/server/pubsub"
 	"github.com/katakv/katakv/internal/api/server/sequencer"
 	"github.com/katakv/katakv/internal/base/account"
@@ -43,6 +45,8 @@ type driver struct {
 	wasLarge bool
 	// replied is set once the turn has had replies for [output.writeNow].
 	replied bool
+	// gatheringSince is when the turn has begun, or has last sent its replies before a search.
+	gatheringSince time.Time
 }
 
 // advance performs effects until the sequencer waits for input, and then returns true. It returns false if the
@@ -104,6 +108,7 @@ func (d *driver) perform(effect sequencer.Effect) {
 func (d *driver) beginTurn() {
 	d.hasNewInput = false
 	arrival := sequencer.Arrival{At: d.stats.recordInput(), Dismissed: d.link.dismissed()}
+	d.gatheringSince = arrival.At
 	if d.sequencer.RefusesWrites() { // otherwise the system call is not needed
 		arrival.Drained = !d.link.transport.HasInput()
 	}
@@ -270,14 +275,32 @@ func (d *driver) encode() {
 func (d *driver) prepareControl(p *sequencer.Progress) {
 	spec, shared := d.w.control, d.output.shared
 	p.ControlNeedsSync = shared != nil && needsConfirmation(d.w, d.transaction, shared)
-	// A search may queue. Earlier replies do not wait with it, unless sending them would take a sync.
-	delaysReplies := spec.Group == command.GroupSearch && d.w.writer.Len() > 0 && shared.effects() == 0
+	delaysReplies := spec.Group == command.GroupSearch && d.repliesPrecedeSearch()
 	p.OutputDue = p.OutputDue || delaysReplies || d.push.MustPrecede(spec)
 	d.gate.candidate = candidate{
 		// EXEC and data commands ask for admission again, once it is known whether they write.
 		writes:      handlers[spec] != nil && d.transaction.hasEffectNow(spec),
 		passesPause: spec.Flags.Has(command.SpecWhilePaused), reportsClose: true,
 	}
+}
+
+// searchReplyDelay is how long replies may wait for the searches that follow them. One write for each reply would cost
+// a pipeline of quick searches a third of its speed.
+const searchReplyDelay = 5 * time.Millisecond
+
+// repliesPrecedeSearch reports whether the replies so far must be sent before a search begins, which may queue for
+// long. They stay if sending them would take a sync.
+func (d *driver) repliesPrecedeSearch() bool {
+	if d.w.writer.Len() == 0 || d.output.shared.effects() > 0 {
+		return false
+	}
+	now := d.stats.meter.Started() // the end of the last command
+	isCrowded := d.link.turn.Needed()
+	if !isCrowded && now.Sub(d.gatheringSince) < searchReplyDelay {
+		return false
+	}
+	d.gatheringSince = now
+	return true
 }
 
 // progress describes the connection after commands were answered.

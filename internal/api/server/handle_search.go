@@ -26,10 +26,13 @@ var (
 
 // search answers an FT.* command.
 func (r *request) search() {
-	if r.CheckLevel() {
-		r.W.Free() // thousands of queries may wait for their turn
-		r.writeSearch(r.executeSearch(r.Spec, r.Args, r.db.current()))
+	if !r.CheckLevel() {
+		return
 	}
+	if r.W.Len() == 0 {
+		r.W.Free() // thousands of queries may wait for their turn
+	}
+	r.writeSearch(r.executeSearch(r.Spec, r.Args, r.db.current()))
 }
 
 // executeSearch executes an FT.* command in a database, and returns its reply, which is charged to the node's budget
