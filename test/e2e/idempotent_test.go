@@ -151,6 +151,11 @@ func TestRequestIDsByHand(t *testing.T) {
 			"ERR this request id was used for another command: nothing was changed; choose a new id for each command\n",
 		},
 		{c.Nodes[0].Plain, []string{"KATA", "ONCE", "m-1", "MSET", "a", "1", "b", "2", "c", "3"}, "OK"},
+		{
+			c.Nodes[0].Plain,
+			[]string{"KATA", "ONCE", "m-1", "MSET", "a", "1", "b", "2", "c", "4"},
+			"ERR this request id was used for another command: nothing was changed; choose a new id for each command\n",
+		},
 		{c.Nodes[0].Plain, []string{"KATA", "ONCE", "m-2", "DEL", "a", "b", "c", "d"}, "3"},
 		{c.Nodes[0].Plain, []string{"SET", "b", "new"}, "OK"},
 		{c.Nodes[1].Plain, []string{"KATA", "ONCE", "m-2", "DEL", "a", "b", "c", "d"}, "3"},

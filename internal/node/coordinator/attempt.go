@@ -193,6 +193,8 @@ type votes struct {
 	failure    rollback.Reason
 	// released is set if a shard has rejected the request id, because the client has already sent a later request.
 	released bool
+	// reused is the refusal of a shard that knows the request id for other commands.
+	reused *katakv.Error
 	// locked are the answers that name a key which another transaction has locked.
 	locked []txn.ParticipantAnswer
 	// outranked counts those of them that also give the priority of the lock, and highest is the highest one.
@@ -221,6 +223,9 @@ func (a *attempt) count(replies []command.Reply) (v votes) {
 			// After a timeout or a lost leader it is in doubt: counted as absent, it would let the client hear "not
 			// applied" of a transaction that a takeover then commits.
 			p.state, v.err = participantAbsent, reply.Err
+			if reply.Err.Code == katakv.CodeReused {
+				v.reused = reply.Err
+			}
 		case reply.Kind == command.ReplyError && command.IsReleasedRequest(reply.Err):
 			p.state, v.released = participantAbsent, true
 		case malformed != nil:
@@ -313,6 +318,10 @@ func (c *Coordinator) judge(a *attempt, replies []command.Reply) {
 func (c *Coordinator) judgeAbsent(t *Transaction, a *attempt, v votes) {
 	if v.released {
 		c.fail(t, command.ErrReleasedRequest)
+		return
+	}
+	if v.recalled > 0 && v.reused != nil { // the recalled replies are those of the other request
+		c.fail(t, v.reused)
 		return
 	}
 	if v.recalled > 0 { // an earlier attempt was committed
