@@ -17,7 +17,8 @@ var absentCategories = []string{
 }
 
 // errDatabases refuses Valkey's database rules, since ignoring them would grant more than was intended.
-var errDatabases = errors.New("per-database permissions are not supported; restrict the user with key patterns")
+var errDatabases = errors.New(
+	"per-database permissions are not supported; restrict SELECT instead, as with -select +select|3")
 
 // isAbsent reports whether a lower-case name in an ACL rule is a command, subcommand or @category that Redis or Valkey
 // has and KataKV lacks. Such rules are accepted without effect, so that ACLs copied from Redis still load, while
