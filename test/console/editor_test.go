@@ -23,7 +23,8 @@ func TestEditor(t *testing.T) {
 	browser, c := newBrowser(t), startCluster(t, 3)
 	for name, test := range map[string]func(editor){
 		"additions": testAdditions, "collisions": testCollisions, "whole values": testWholeValues, "field TTLs": testFieldTTLs,
-		"slow saves": testSlowSaves, "busy keys": testBusyKeys, "drafts": testDrafts,
+		"slow saves": testSlowSaves, "busy keys": testBusyKeys, "drafts": testDrafts, "backslashes": testBackslashes,
+		"changed items": testChangedItems,
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := editor{newTab(t, browser), c.nodes[1]}
@@ -201,6 +202,51 @@ func testBusyKeys(e editor) {
 	e.wait("the offer does not pass to another item", `!document.getElementById('insist')`)
 }
 
+// testChangedItems insists on edits of items that have changed meanwhile.
+func testChangedItems(e editor) {
+	hash, zset := []string{"HSET", "k", "a", "1", "b", "2"}, []string{"ZADD", "k", "1", "a", "2", "b"}
+	for _, test := range []struct {
+		create, change []string
+		question       string
+	}{
+		{hash, []string{"HSET", "k", "a", "new"}, "Overwrite the change"},
+		{hash, []string{"HPEXPIRE", "k", "0", "FIELDS", "1", "a"}, "Recreate a field"},
+		{hash, []string{"DEL", "k"}, "Recreate a key"},
+		{hash, []string{"HSET", "k", "b", "new"}, ""},
+		{zset, []string{"ZINCRBY", "k", "100", "a"}, "Overwrite the change"},
+		{zset, []string{"ZINCRBY", "k", "100", "b"}, ""},
+	} {
+		e.node.command(e.t, "DEL", "k")
+		e.node.command(e.t, test.create...)
+		e.get("k", "of 2 items")
+		chooseItem(e.tab, 0)
+		e.node.command(e.t, test.change...)
+		e.submit("7", "renamed")
+		e.click("#insist")
+		if test.question != "" {
+			e.answer(test.question, true)
+		}
+		e.waitText("#outcome[data-mood=good]", "Stored")
+	}
+}
+
+func testBackslashes(e editor) {
+	e.get("k", "not found")
+	e.fill("type", "stream")
+	e.submit("1-1", `path=C:\new\dir`)
+	e.waitText("#outcome", "Stored")
+	e.want(`[[1-1 [path C:\new\dir]]]`, "XRANGE", "k", "-", "+")
+
+	e.node.command(e.t, "DEL", "k")
+	e.get("k", "not found")
+	e.fill("value", `{"a":"x\ny"}`)
+	e.click("#escapes")
+	e.fill("type", "ReJSON-RL")
+	e.click("#put")
+	e.waitText("#outcome", "Stored")
+	e.want(`{"a":"x\ny"}`, "JSON.GET", "k")
+}
+
 func testDrafts(e editor) {
 	e.node.put(e.t, "other", "value")
 	e.get("k", "not found")
@@ -239,6 +285,16 @@ func testUsers(e editor) {
 	e.fill("new-ttl", "1000")
 	e.click("#set-ttl")
 	e.waitText("#outcome", "TTL set")
+
+	e.fill("name", "typed")
+	e.script(`fetch('../v1/session', {method: 'DELETE', headers: {'X-Requested-With': 'console'}})
+		.then(() => document.getElementById('put').click())`)
+	e.waitText("#notice", "Your session has ended")
+	e.waitText("#outcome", "not signed in")
+	e.script(`fetch('../v1/session', {
+		method: 'POST', headers: {'X-Requested-With': 'console'}, body: '{"user": "app", "password": "secret"}',
+	}).then(() => document.getElementById('put').click())`)
+	e.waitText("#items", "typed")
 
 	e.click("#user")
 	signIn("reader")

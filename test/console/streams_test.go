@@ -41,6 +41,7 @@ func testStream(t *testing.T, page *tab, n node) {
 	if got := evaluate[string](page, outcome); !strings.Contains(got, "name=value") {
 		t.Errorf("text without a field: %s", got)
 	}
+	page.click("#escapes")
 	page.do("write the fields of an entry", chromedp.SetValue(chromedp.CSS("#value"), want))
 	change(page, "#put")
 	page.wait("it is the newest", itemRows+`.length === 3`)

@@ -2,10 +2,13 @@
 
 export const root = new URL('..', import.meta.url).pathname;
 
-const signInPage = 'signin.html';
+export const signInPage = 'signin.html';
 
-// signIn goes to the page for signing in, which returns to the present fragment.
-export const signIn = () => location.assign(signInPage + location.hash);
+// signIn goes to the page for signing in, which returns to the present fragment. A listener may keep the page instead.
+export function signIn() {
+  const leaves = document.dispatchEvent(new Event('signed-out', { cancelable: true }));
+  if (leaves) location.assign(signInPage + location.hash);
+}
 
 // mark tells the node to answer without the challenge that opens the browser's own password dialog.
 export const mark = 'console';
@@ -37,7 +40,10 @@ export async function ask(path, options = {}) {
   clockOffset = Math.abs(offset) > 3000 ? offset : 0; // the header has whole seconds
   if (answer.ok) return answer;
   const told = await answer.json().catch(() => ({}));
-  if (told.code === 'auth' && !location.pathname.endsWith(signInPage)) signIn();
+  if (told.code === 'auth' && !location.pathname.endsWith(signInPage)) {
+    signIn();
+    told.message = 'You are not signed in.';
+  }
   const problem = new Problem(told.message ?? `The node returned status ${answer.status}.`, told.code, told.outcome);
   problem.answer = answer;
   throw problem;

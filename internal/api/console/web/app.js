@@ -1,8 +1,9 @@
 // The console as a whole: it receives the node's stream of cluster states, and passes them to the parts that show them.
 
 import './activity.js';
-import { ask, askJSON, mark, root, signIn, signOut } from './api.js';
+import { ask, askJSON, mark, root, signIn, signInPage, signOut } from './api.js';
 import { byID, el, fill, node, say } from './dom.js';
+import { hasDraft } from './draft.js';
 import './events.js';
 import { chartNodes } from './history.js';
 import './keys.js';
@@ -41,8 +42,16 @@ async function explain() {
   const problem = await ask('v1/node').catch((failure) => failure);
   if (problem.code === 'no-permission') notify('', 'Limited access', `The cluster state is hidden. ${problem.message}.`);
   else if (problem.code === 'foreign-page') signIn(); // behind a proxy, a password is needed
-  else if (stream.readyState !== EventSource.OPEN) disconnected();
+  else if (problem.code !== 'auth' && stream.readyState !== EventSource.OPEN) disconnected();
 }
+
+// Going to the page for signing in would lose unsaved text. Another tab shares the cookie with this one.
+document.addEventListener('signed-out', (event) => {
+  if (!hasDraft()) return;
+  event.preventDefault();
+  const link = el('a', { href: signInPage, target: '_blank' }, 'Sign in in a new tab');
+  notify('warning', 'Signed out', 'Your session has ended. ', link, ', then save your edit here.');
+});
 
 function connect() {
   clearTimeout(retry);

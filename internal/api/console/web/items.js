@@ -8,7 +8,7 @@ import { fieldsBytes, fieldsText, parseFields, showGroups } from './entries.js';
 import { Key, escape } from './escape.js';
 import { agree } from './loss.js';
 import { ttl } from './ttl.js';
-import { clearValue, maxShownBytes, showLines, showValue, valueToPut } from './value.js';
+import { bytesToPut, clearValue, escapedToPut, maxShownBytes, showEscaped, showValue } from './value.js';
 
 export const filterType = 'MBbloom--'; // has items, but cannot list them
 
@@ -76,9 +76,9 @@ function chooseEntry(entry) {
   box.readOnly = entry !== null;
   if (!entry) {
     box.value = '*'; // the cluster chooses the id
-    showLines('', false, 'item=tea');
+    showValue(new Uint8Array(), 'item=tea');
   } else if (fieldsBytes(entry.fields) > maxShownBytes) clearValue(`${size(fieldsBytes(entry.fields))}: too large to show here.`);
-  else showLines(fieldsText(entry.fields), true);
+  else showEscaped(fieldsText(entry.fields));
 }
 
 function row(item) {
@@ -172,6 +172,24 @@ async function mayOverwrite(key, name, bytes) {
   return !exists || agree('Overwrite', page.type === 'hash' ? 'an existing field' : 'the score of an existing member', new Key(bytes).text);
 }
 
+// mayInsist returns whether the form may be stored although the key has changed. It asks if that would undo the change.
+export async function mayInsist(key) {
+  const at = binary(key.bytes);
+  const read = chosen && { hash: 'HGET', set: 'SISMEMBER', zset: 'ZSCORE' }[page.type];
+  const [exists, found] = await run(key.database, ['EXISTS', at], ...(read ? [[read, at, { base64: identity(chosen) }]] : []));
+  const asGone = 'that was deleted or has expired, without a TTL';
+  if (!exists) return agree('Recreate', `a key ${asGone}`, key.text);
+  if (!read) return true;
+  if (page.type === 'set' ? !found : found === null) return agree('Recreate', `a ${kind().item} ${asGone}`, key.text);
+  return isAsShown(found) || agree('Overwrite', `the change that another client made to this ${kind().item}`, key.text);
+}
+
+// isAsShown reports whether the present value or score of the chosen item is the one that the page has.
+function isAsShown(found) {
+  if (page.type === 'zset') return Object.is(Number(found), Number(chosen.score)); // "inf" is NaN on both sides
+  return page.type === 'set' || (found.base64 ?? binary(encoder.encode(found)).base64) === binary(bytesOf(chosen, 'value')).base64;
+}
+
 // renameField returns the commands that replace the chosen field by another one, which inherits its TTL.
 async function renameField(key, name, value) {
   const at = binary(key.bytes);
@@ -185,10 +203,10 @@ async function renameField(key, name, value) {
 export async function changeItem(key) {
   const at = binary(key.bytes);
   if (page.type === 'stream') {
-    const fields = parseFields(await new Response(valueToPut()).text());
+    const fields = parseFields(await escapedToPut());
     return [['XADD', at, box.value.trim() || '*', ...fields.map(binary)]];
   }
-  const valueBytes = new Uint8Array(await new Response(valueToPut()).arrayBuffer());
+  const valueBytes = await bytesToPut();
   const value = binary(valueBytes);
   if (page.type === 'list') {
     stored = chosen?.index ?? null;

@@ -27,6 +27,8 @@ function textOf(bytes) {
   }
 }
 
+const escapedLines = (bytes) => escape(bytes, '\n"');
+
 const bytesOf = () => (escapes.checked ? parse(box.value) : encoder.encode(box.value));
 
 // set puts a text into the box, or shows why there is none.
@@ -52,20 +54,27 @@ export function keepingText(replace) {
   if (!before.edited) return;
   if (before.why) set('', false, before.why);
   box.value = before.text;
-  escapes.checked = before.escaped && !escapes.disabled;
+  escapes.checked = before.escaped; // the text must keep its meaning, also in a form that needs no escapes
+  if (before.escaped) escapes.disabled = false;
   ({ put, uploaded } = before);
   keepDraft();
 }
 
 // showValue shows bytes as text, with escapes if they are not plain text. Line feeds are line breaks in both cases.
-export function showValue(bytes) {
+export function showValue(bytes, example = '') {
   const text = textOf(bytes);
-  set(text ?? escape(bytes, '\n"'), text === null);
+  set(text ?? escapedLines(bytes), text === null);
+  box.placeholder = example;
   begin(bytesOf);
 }
 
-// showLines shows text that has escapes of its own, such as the fields of an entry. If it is fixed, PUT has nothing to
-// store.
+// showEscaped shows text with escapes that cannot be changed, such as the fields of an entry.
+export function showEscaped(text) {
+  showLines(text, true);
+  escapes.checked = true;
+}
+
+// showLines shows text that has escapes of its own, such as JSON. If it is fixed, PUT has nothing to store.
 export function showLines(text, fixed, example = '') {
   set(text, false);
   box.placeholder = example;
@@ -90,6 +99,11 @@ export const isUpload = () => uploaded && hasDraft();
 // valueToPut returns bytes or a file. It throws an error if an escape is wrong.
 export const valueToPut = () => put();
 
+export const bytesToPut = async () => new Uint8Array(await new Response(put()).arrayBuffer());
+
+// escapedToPut returns the content with escapes. An escaped line feed then differs from a line break.
+export const escapedToPut = async () => (escapes.checked ? box.value : escapedLines(await bytesToPut()));
+
 // receive returns the length of the value in an answer, and the value itself if it is small enough to show.
 export async function receive(answer) {
   const length = Number(answer.headers.get('Content-Length'));
@@ -111,7 +125,7 @@ escapes.addEventListener('change', () => {
   try {
     const bytes = bytesOf();
     const text = textOf(bytes);
-    if (!escapes.checked) set(escape(bytes, '\n"'), true);
+    if (!escapes.checked) set(escapedLines(bytes), true);
     else if (text !== null) set(text, false);
     else fail('The value has bytes that only escapes can show.');
   } catch (problem) {

@@ -5,7 +5,7 @@ import { askJSON, binary, now, repliesOf } from './api.js';
 import { documentType, showsDocument } from './document.js';
 import { byID, bytes, el, plural } from './dom.js';
 import { dropDraft } from './draft.js';
-import { changeItem, editsByIndex, editsItem, filterType, holds, itemsPath, removeItem, showsItems } from './items.js';
+import { changeItem, editsByIndex, editsItem, filterType, holds, itemsPath, mayInsist, removeItem, showsItems } from './items.js';
 import { agree } from './loss.js';
 import { itemsOf, readItems, showAbsent } from './reads.js';
 import { locate } from './replicas.js';
@@ -49,13 +49,14 @@ function perform(make, insistence, insists = false) {
 }
 
 function showFailure(problem, insist, insistence) {
+  const conflict = 'Another client changed the key, or data has expired.';
   if (problem.code !== 'condition-failed') {
     const doubt = problem.outcome === 'unknown' ? ' The write may have been applied: get the key again.' : '';
     tell(problem.message + doubt, 'critical');
   } else if (insist) {
-    tell('Another client changed the key. Get it again, or ', 'critical');
+    tell(`${conflict} Get it again, or `, 'critical');
     byID('outcome').append(el('button', { id: 'insist', type: 'button', click: insist }, insistence));
-  } else tell('Another client changed the key. Copy your edit, then get it again.', 'critical');
+  } else tell(`${conflict} Copy your edit, then get it again.`, 'critical');
 }
 
 const condition = () => (shown.revision ? { 'If-Match': `"${shown.revision}"` } : { 'If-None-Match': '*' });
@@ -111,6 +112,11 @@ async function writeItems(commands, insists) {
   return `Stored as revision ${revision}.`;
 }
 
+async function saveItem(insists) {
+  const agreed = await (insists ? mayInsist(shown.key) : mayUpload());
+  return writeItems(agreed && await changeItem(shown.key), insists);
+}
+
 // writeTTL sets the key's TTL, or removes it if seconds is zero. An unsaved value stays in the form.
 async function writeTTL(seconds, insists) {
   const at = binary(shown.key.bytes);
@@ -128,8 +134,8 @@ const forItem = (label) => (editsByIndex() ? '' : label);
 byID('store').addEventListener('submit', (event) => {
   event.preventDefault();
   if (byID('put').disabled) return;
-  if (!showsItems()) perform(saveValue);
-  else perform(async (insists) => writeItems(await mayUpload() && await changeItem(shown.key), insists), forItem('save anyway'));
+  if (showsItems()) perform(saveItem, forItem('save anyway'));
+  else perform(saveValue);
 });
 byID('remove').addEventListener('click', () => perform(async (insists) => {
   const agreed = insists || await agree('Remove', 'this item', shown.key.text);
