@@ -89,12 +89,11 @@ func (m *Map) find(name []byte) (at, end int, e element, found bool) {
 		n, ordered = integer(name)
 	}
 	insertAt := len(m.head)
-	// While a command fills a new map, most names are absent. Searching the bytes shows that much faster than decoding.
-	isFilling := m.ownsHead && !ordered && m.size > lookupCost && m.store.Size() == 0
-	if isFilling && !bytes.Contains(m.head, name) {
-		return insertAt, insertAt, element{}, false
+	at = m.elementsStart()
+	if !ordered {
+		at = m.skipOthers(at, name)
 	}
-	for at = m.elementsStart(); at < len(m.head); at = end {
+	for ; at < len(m.head); at = end {
 		e, end = m.element(at)
 		if bytes.Equal(e.Name, name) {
 			return at, end, e, true
@@ -106,6 +105,33 @@ func (m *Map) find(name []byte) (at, end int, e element, found bool) {
 		}
 	}
 	return insertAt, insertAt, element{}, false
+}
+
+// skipOthers returns the offset of the first element, from at on, that may have a name. It passes only the usual
+// elements, which have lengths of one byte and no time, but several times faster than [Map.element].
+func (m *Map) skipOthers(at int, name []byte) int {
+	const longLength = 0x80 // the first byte of a varint that continues
+	head := m.head
+	if head[0]&flagTimes != 0 {
+		return at
+	}
+	for at < len(head) && head[at] < longLength {
+		end := at + 1 + int(head[at])
+		if end >= len(head) || bytes.Equal(head[at+1:end], name) {
+			break
+		}
+		if !m.isSet {
+			if head[end] >= longLength {
+				break
+			}
+			end += 1 + int(head[end])
+		}
+		if end > len(head) {
+			break
+		}
+		at = end
+	}
+	return at
 }
 
 // splice replaces a range of the head.
